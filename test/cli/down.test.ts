@@ -7,6 +7,7 @@ import { stopOf } from '../../src/launcher/stopper.ts';
 import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { inspectProcess, startOf } from '../../src/services/local/processes/processes.ts';
 import { holderNow } from '../../src/services/local/processes/reservation.ts';
+import { untilFrozen } from '../support/agents.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
@@ -82,6 +83,7 @@ describe('cotal down delivery', () => {
     expect(up.code, up.stderr).toBe(0);
     const [broker, daemon] = [ws.recorded('broker'), ws.recorded('delivery')];
     kill(broker, 'SIGSTOP');
+    await untilFrozen(broker);
     kill(daemon, 'SIGTERM');
     await until(
       () => ws.recorded('delivery') === undefined,

@@ -1,9 +1,11 @@
 /** Many questions at once, and how each one ends. */
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Agent, type AskOptions, isReply, type Surfaced, textOf } from '../../src/client/client.ts';
 import { McpAsk } from '../../src/connectors/mcp/ask.ts';
 import { REQUEST_MAX } from '../../src/domain/wire/ops/limits.ts';
 import { addAgent, retire } from '../../src/manager/embed.ts';
+import { untilFrozen } from '../support/agents.ts';
 import { applicationsOf } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
@@ -230,6 +232,7 @@ it('MCP answers with the id at its deadline while the daemon hangs, and that id 
   const questions = new McpAsk((work) => work(vic), { callMs });
   onTestFinished(() => void process.kill(pid, 'SIGCONT'));
   process.kill(pid, 'SIGSTOP');
+  await untilFrozen(pid);
   const first = await questions.ask({ to: 'wes', text: 'well?', wait_seconds: 40 }, signal);
   process.kill(pid, 'SIGCONT');
   expect(first).toMatchObject({ outcome: 'waiting', note: expect.stringContaining('may not have been sent') });

@@ -86,13 +86,18 @@ export function fixtureOfEachTest(options: MeshOptions = {}): Fixture {
 /** Freezes the broker, and answers when it really stands still. */
 export async function freezeBroker(mesh: Mesh): Promise<void> {
   mesh.freeze();
+  await untilFrozen(mesh.pid());
+}
+
+/** Waits for a SIGSTOP to take effect. On a busy machine, the process can still answer for a moment. */
+export async function untilFrozen(pid: number): Promise<void> {
   const state = () =>
     (hasProc()
-      ? readFileSync(`${PROC}/${mesh.pid()}/stat`, 'utf8').split(') ')[1]
-      : execFileSync('ps', ['-o', 'stat=', '-p', `${mesh.pid()}`], { encoding: 'utf8' }).trim())?.[0];
+      ? readFileSync(`${PROC}/${pid}/stat`, 'utf8').split(') ')[1]
+      : execFileSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).trim())?.[0];
   await until(
     () => state() === 'T',
-    () => `the broker is in state ${state()}`,
+    () => `process ${pid} is in state ${state()}`,
   );
 }
 

@@ -1,4 +1,5 @@
 /** `openManager`, `bindManager` and the handshakes, inside this process, on meshes of `startMesh`. */
+
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -15,6 +16,7 @@ import { credsPath } from '../../../src/services/local/keys/mint.ts';
 import { hostOf, readProcess } from '../../../src/services/local/processes/process-record.ts';
 import { inspectProcess } from '../../../src/services/local/processes/processes.ts';
 import { startMesh } from '../../../src/testing/mesh.ts';
+import { untilFrozen } from '../../support/agents.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { until } from '../../support/until.ts';
 
@@ -140,6 +142,7 @@ it('stop() resolves within its grace although the broker is frozen, and the part
   await manager.ready();
   const { pid } = readProcess({ ...options, what: 'broker' });
   process.kill(pid, 'SIGSTOP');
+  await untilFrozen(pid);
   const begun = Promise.allSettled([manager.listAgents()]);
   const ended = await manager.stop().finally(() => process.kill(pid, 'SIGCONT'));
   expect(ended).toMatchObject({ end: 'stopped', code: 0 });
