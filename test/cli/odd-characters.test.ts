@@ -143,6 +143,7 @@ it('a direct reply finds such an id, and two ids that look the same are never gu
   const { posts } = await call('inbox');
   await expect(call('confirm', { receipts: ['twin \ufffd'] })).rejects.toThrow(/2 /);
   await expect(call('post', { to: 'asker', reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
+  await expect(call('post', { reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
   expect(await call('post', { reply_to: posts[1].receipt, text: 'yes' })).toMatchObject({ confirmed: true });
   expect(await asker.job({ to: 'asked', id: 'twin \ud83c' })).toMatchObject({ state: 'answered' });
 });

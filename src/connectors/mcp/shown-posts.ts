@@ -82,7 +82,7 @@ export class ShownPosts {
   /** Turns a post's id, as a tool has shown it, back into the exact one. `channel` narrows the search. */
   exactId(name: string, channel?: string): string {
     const bare = bareChannel(channel);
-    // A direct channel does not narrow it, because a direct post and its reply are on different channels.
+    // For a direct channel, search all channels, because a direct post and its reply are on different ones.
     const isAnywhere = bare === '' || recipientOf(bare) !== undefined;
     const ids = [...this.#posts.values()].flatMap((post) => (isAnywhere || post.channel === bare ? post.id : []));
     return exactAmong(ids, name);
@@ -112,7 +112,7 @@ export class ShownPosts {
   /**
    * The sender of the direct post that has this id, receipt or number, and the name by which a reply finds that post. Senders
    * choose their ids, so a channel is never guessed.
-   * @throws Plane3Error `mcp.destination` if no such post was shown; `mcp.which-channel`, `mcp.which-number`.
+   * @throws Plane3Error `mcp.destination` if no such post was shown; `mcp.which-channel`, `mcp.which-number`, `mcp.which-post`.
    */
   async directPost(agent: Agent, name: string): Promise<{ to: string; name: string }> {
     const named = [...this.#posts.values()].filter(({ id, receipt }) => name === receipt || isShownAs(id, name));
@@ -121,6 +121,9 @@ export class ShownPosts {
     if (post === undefined) throw new Plane3Error('mcp.destination', {});
     if (post.direct && posts.length === 1)
       return { to: post.from, name: named.length > 0 ? name : (post.item?.receipt ?? name) };
+    // If one sender's ids only look the same, naming that sender would not tell them apart.
+    if (posts.every(({ direct, from }) => direct && from === post.from) && posts.some(({ id }) => id !== post.id))
+      throw new Plane3Error('mcp.which-post', { count: posts.length, id: JSON.stringify(name) });
     const places = posts.map(({ direct, from, channel }) => (direct ? `to "${from}"` : `channel "${channel}"`));
     throw new Plane3Error('mcp.which-channel', { id: JSON.stringify(name), places: [...new Set(places)].join(' or ') });
   }
