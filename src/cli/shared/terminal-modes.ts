@@ -33,9 +33,9 @@ function isInBackground(when: 'start' | 'exit'): boolean {
   if (foreground <= 0 || foreground === group) return false;
   const leader = statOf(group);
   // If the group's leader is gone at the start, as after `(cotal work &)`, this is a background job.
-  // If it has ended since, it may have been a `timeout` in the foreground.
+  // A leader that has ended since then may have been a `timeout` in the foreground.
   if (leader.group === 0) return when === 'start';
-  // A script or `timeout` also makes a group, for a command that the user waits for. Only a shell's group is a background job.
+  // Count only a group that a shell has created. A script or `timeout` can create one for a command that the user waits for.
   return statOf(leader.parent).isShell && !leader.isTimeout;
 }
 

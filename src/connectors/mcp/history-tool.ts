@@ -82,7 +82,7 @@ export async function history(
   input: Input,
   signal: AbortSignal,
 ): Promise<Output> {
-  // An `id` of "" is kept, because a post may have that id.
+  // With an `offset`, an empty `id` counts as given, because a post may have that id.
   const id = input.id && shown.exactId(input.id.slice(0, LONGEST_ID), input.channel);
   const [seq, offset] = [input.seq || undefined, Math.max(input.offset, 0)];
   if (id || seq !== undefined || offset > 0) {

@@ -183,7 +183,7 @@ function questionOf(
     .filter(({ page }) => !isByNumber || page.id === name)
     .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
-  // Without `--confirm explicit`, a reply may name several posts, as long as they all have the same id.
+  // Without `--confirm explicit`, `reply_to` may match several posts, as long as they all have the same id.
   if (inbox.explicit === undefined && others.every(({ page }) => page.id === only?.page.id)) return undefined;
   throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
 }

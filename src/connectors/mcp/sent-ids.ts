@@ -26,10 +26,10 @@ const spelledOut = (id: string): string => JSON.stringify(id).slice(1, -1).repla
 
 export class SentIds {
   readonly #posts = new Recent<Sent>();
-  /** The ids that refusals have listed, by their spelling. Other text with a backslash is an id of its own. */
+  /** Maps each spelling that a refusal has listed to its id. Only these are decoded, since an id can contain a backslash. */
   readonly #listed = new Recent<string>();
 
-  /** An id with a real U+FFFD is remembered too, so that it is not taken for another one that looks the same. */
+  /** Remembers an id with an unpaired surrogate or a real U+FFFD, because a later call may mean either. */
   note({ id = '', to = '', channel = '' }: Sent): void {
     if (id.toWellFormed().includes('\ufffd')) this.#posts.set(JSON.stringify([id, to, channel]), { id, to, channel });
   }
