@@ -148,6 +148,19 @@ it('a direct reply finds such an id, and two ids that look the same are never gu
   expect(await asker.job({ to: 'asked', id: 'twin \ud83c' })).toMatchObject({ state: 'answered' });
 });
 
+it('a reply by a receipt that is also another post’s id is advised to name the sender', async () => {
+  const sender = await mesh.connect(await addAgent(mesh.station, { name: 'mimic', direct: true }));
+  await addAgent(mesh.station, { name: 'mimicked', direct: true });
+  const { call } = await application('mimicked', { confirm: 'explicit' });
+  await sender.post({ to: 'mimicked', id: 'first', text: 'question' });
+  const [{ receipt }] = (await call('inbox', { wait_seconds: 50 })).posts;
+  await sender.post({ to: 'mimicked', id: receipt, text: 'another' });
+  await call('history', { channel: 'to.mimicked' });
+  await expect(call('post', { reply_to: receipt, text: 'yes' })).rejects.toThrow('to "local.mimic"');
+  await call('post', { to: 'local.mimic', reply_to: receipt, text: 'yes' });
+  expect(await sender.job({ to: 'mimicked', id: 'first' })).toMatchObject({ state: 'answered' });
+});
+
 it('without receipts, two ids that look the same are refused, and their numbers tell them apart', async () => {
   const ids = ['twin \ud83c', 'twin \ufffd'];
   const { channel, writer } = await pending(
@@ -156,8 +169,8 @@ it('without receipts, two ids that look the same are refused, and their numbers 
   );
   const { call } = await application('twins');
   const { posts } = await call('inbox');
-  await expect(call('post', { channel, reply_to: posts[0].id, text: 'no' })).rejects.toThrow(/its seq/);
-  for (const { seq } of posts) await call('post', { channel, reply_to: seq, text: 'yes' });
+  await expect(call('post', { channel, reply_to: posts[0].id, text: 'no' })).rejects.toThrow(/its seq.*"#9"/);
+  for (const { seq } of posts) await call('post', { channel, reply_to: `#${seq}`, text: 'yes' });
   expect((await writer.history(channel, { from: 'twins' })).items.map(({ msg }) => msg.replyTo)).toEqual(ids);
 });
 

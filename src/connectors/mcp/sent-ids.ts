@@ -29,7 +29,7 @@ export class SentIds {
   /** Maps each spelling that a refusal has listed to its id. Only these are decoded, since an id can contain a backslash. */
   readonly #listed = new Recent<string>();
 
-  /** Remembers an id with an unpaired surrogate or a real U+FFFD, because a later call may mean either. */
+  /** Remembers an id with an unpaired surrogate or a real U+FFFD, because MCP shows both in the same way. */
   note({ id = '', to = '', channel = '' }: Sent): void {
     if (id.toWellFormed().includes('\ufffd')) this.#posts.set(JSON.stringify([id, to, channel]), { id, to, channel });
   }

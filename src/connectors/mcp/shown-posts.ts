@@ -121,8 +121,9 @@ export class ShownPosts {
     if (post === undefined) throw new Plane3Error('mcp.destination', {});
     if (post.direct && posts.length === 1)
       return { to: post.from, name: named.length > 0 ? name : (post.item?.receipt ?? name) };
-    // If one sender's ids only look the same, naming that sender would not tell them apart.
-    if (posts.every(({ direct, from }) => direct && from === post.from) && posts.some(({ id }) => id !== post.id))
+    // Naming the sender would not help if it sent all these posts, under different ids that look the same.
+    const areAlike = posts.every(({ id, direct, from }) => direct && from === post.from && isShownAs(id, name));
+    if (areAlike && posts.some(({ id }) => id !== post.id))
       throw new Plane3Error('mcp.which-post', { count: posts.length, id: JSON.stringify(name) });
     const places = posts.map(({ direct, from, channel }) => (direct ? `to "${from}"` : `channel "${channel}"`));
     throw new Plane3Error('mcp.which-channel', { id: JSON.stringify(name), places: [...new Set(places)].join(' or ') });

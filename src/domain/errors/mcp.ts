@@ -25,7 +25,7 @@ export const mcpErrors = defineErrors({
   'mcp.which-post': {
     kind: 'refuse',
     template: '{count} posts of this channel have the id {id}',
-    help: 'Nothing was sent. Give the receipt of the post as reply_to, or its seq if it has no receipt.',
+    help: 'Nothing was sent. Give the receipt of the post as reply_to. If it has no receipt, give its seq, as in "#9".',
   },
   'mcp.which-id': {
     kind: 'refuse',
