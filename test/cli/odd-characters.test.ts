@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { addAgent } from '../../src/manager/embed.ts';
-import { untilHandedOff } from '../support/agents.ts';
+import { joinDurably, untilHandedOff } from '../support/agents.ts';
 import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
 import { oddText, withoutHighHalves } from '../support/odd-text.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -160,6 +160,32 @@ it('a reply by a receipt that is also another post’s id is advised to name the
   await call('post', { to: 'local.mimic', reply_to: receipt, text: 'yes' });
   expect(await sender.job({ to: 'mimicked', id: 'first' })).toMatchObject({ state: 'answered' });
 });
+
+it.each(['channel', 'direct'])(
+  'a reply to a post that only history has shown does not confirm one that looks the same: %s',
+  async (kind) => {
+    const [from, to] = [`${kind}_author`, `${kind}_reader`];
+    const grant = { direct: true, read: ['team.>'], post: ['team.>'] };
+    const [sender, model] = await Promise.all(
+      [from, to].map(async (name) => mesh.connect(await addAgent(mesh.station, { name, ...grant }))),
+    );
+    const channel = kind === 'direct' ? `to.${to}` : 'team.alike';
+    const [there, back] = kind === 'direct' ? [{ to }, { to: from }] : [{ channel }, { channel }];
+    if (kind === 'channel') await joinDurably(model, channel);
+    const ids = ['twin \ud83c', 'twin \ud83d'];
+    for (const id of ids) await sender.post({ ...there, id, text: 'twin' });
+    await untilHandedOff(model, 2);
+    const { call } = await application(to, { confirm: 'explicit' });
+    const [{ receipt }] = (await call('inbox', { limit: 1 })).posts;
+    const [, { id, seq }] = (await call('history', { channel })).posts;
+
+    await expect(call('post', { ...back, reply_to: id, text: 'no' })).rejects.toThrow(/2 posts.*receipt/s);
+    expect(await call('post', { ...back, reply_to: `#${seq}`, text: 'yes' })).toMatchObject({ confirmed: false });
+    expect(await call('post', { ...back, reply_to: receipt, text: 'yes' })).toMatchObject({ confirmed: true });
+    const replies = await sender.history(back.channel ?? `to.${from}`, { from: to });
+    expect(replies.items.map(({ msg }) => msg.replyTo)).toEqual(ids.toReversed());
+  },
+);
 
 it('without receipts, two ids that look the same are refused, and their numbers tell them apart', async () => {
   const ids = ['twin \ud83c', 'twin \ufffd'];

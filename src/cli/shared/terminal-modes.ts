@@ -35,8 +35,8 @@ function isInBackground(when: 'start' | 'exit'): boolean {
   // If the group's leader is gone at the start, as after `(cotal work &)`, this is a background job.
   // A leader that has ended since then may have been a `timeout` in the foreground.
   if (leader.group === 0) return when === 'start';
-  // Only a group that an interactive shell has created is a background job.
-  // A script or `timeout` can create a group for a command that the user waits for.
+  // A background job's group is created by an interactive shell. `timeout` never counts as such a job, because it
+  // creates its own group even when the user waits for it.
   return statOf(leader.parent).isShell && !leader.isTimeout;
 }
 

@@ -79,6 +79,13 @@ export class ShownPosts {
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
+  /** The posts of this post's channel that `inbox` has not taken, and whose different ids are also shown as `name`. */
+  lookAlikes({ id, channel }: Shown, name: string): ShownPost[] {
+    if (!isShownAs(id, name)) return [];
+    const untaken = [...this.#posts.values()].filter((post) => post.item === undefined && post.channel === channel);
+    return untaken.filter((post) => post.id !== id && isShownAs(post.id, name));
+  }
+
   /** Turns a post's id, as a tool has shown it, back into the exact one. `channel` narrows the search. */
   exactId(name: string, channel?: string): string {
     const bare = bareChannel(channel);
@@ -121,7 +128,7 @@ export class ShownPosts {
     if (post === undefined) throw new Plane3Error('mcp.destination', {});
     if (post.direct && posts.length === 1)
       return { to: post.from, name: named.length > 0 ? name : (post.item?.receipt ?? name) };
-    // Naming the sender would not help if it sent all these posts, under different ids that look the same.
+    // If one sender sent all these posts, and their ids differ but look the same, `to` cannot tell them apart.
     const areAlike = posts.every(({ id, direct, from }) => direct && from === post.from && isShownAs(id, name));
     if (areAlike && posts.some(({ id }) => id !== post.id))
       throw new Plane3Error('mcp.which-post', { count: posts.length, id: JSON.stringify(name) });
