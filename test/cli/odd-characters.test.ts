@@ -187,6 +187,47 @@ it.each(['channel', 'direct'])(
   },
 );
 
+it('a reply to a confirmed post does not confirm a pending one that looks the same', async () => {
+  const { channel } = await pending('late', [
+    { id: 'twin \ud83c', text: 'confirmed' },
+    { id: 'twin \ud83d', text: 'pending' },
+  ]);
+  const { call } = await application('late', { confirm: 'explicit' });
+  const [{ id, receipt }] = (await call('inbox')).posts;
+  await call('confirm', { receipts: [receipt] });
+  await expect(call('post', { channel, reply_to: id, text: 'no' })).rejects.toThrow(/2 posts/);
+  expect(await call('confirm', { receipts: [receipt] })).toEqual({ unconfirmed: 1 });
+});
+
+it.each(['inbox', 'history'])('a real U+FFFD does not win a reply after %s has shown its look-alike', async (tool) => {
+  const name = `real_${tool}`;
+  const { channel, reader } = await pending(name, [{ id: HALF, text: 'half' }]);
+  await (await mesh.member(`${name}_other`)).post({ channel, id: SHOWN, text: 'real' });
+  await untilHandedOff(reader, 2);
+  const { call } = await application(name);
+  await call(tool, tool === 'history' ? { channel } : {});
+  await expect(call('post', { channel, reply_to: SHOWN, text: 'no' })).rejects.toThrow(/2 posts/);
+});
+
+it('naming the sender tells two direct posts apart whose ids look the same', async () => {
+  const [left, right] = await Promise.all(
+    ['left', 'right', 'middle'].map(async (name) => mesh.connect(await addAgent(mesh.station, { name, direct: true }))),
+  );
+  const jobs = [
+    ['left', left, { to: 'middle', id: 'twin \ud83c' }],
+    ['right', right, { to: 'middle', id: 'twin \ufffd' }],
+  ];
+  for (const [, sender, job] of jobs) await sender.post({ ...job, text: 'twin' });
+  const { call } = await application('middle');
+  await call('history', { channel: 'to.middle' });
+  const reply = { reply_to: 'twin \ufffd', text: 'yes' };
+  await expect(call('post', reply)).rejects.toThrow(/needs its destination/);
+  for (const [to, sender, job] of jobs) {
+    await call('post', { ...reply, to });
+    expect(await sender.job(job)).toMatchObject({ state: 'answered' });
+  }
+});
+
 it('without receipts, two ids that look the same are refused, and their numbers tell them apart', async () => {
   const ids = ['twin \ud83c', 'twin \ufffd'];
   const { channel, writer } = await pending(

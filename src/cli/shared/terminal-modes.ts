@@ -35,8 +35,8 @@ function isInBackground(when: 'start' | 'exit'): boolean {
   // If the group's leader is gone at the start, as after `(cotal work &)`, this is a background job.
   // A leader that has ended since then may have been a `timeout` in the foreground.
   if (leader.group === 0) return when === 'start';
-  // A background job's group is created by an interactive shell. `timeout` never counts as such a job, because it
-  // creates its own group even when the user waits for it.
+  // A script or `timeout` can create a process group while the user waits for the command. So this is a background
+  // job only if an interactive shell has started the group's leader, and that leader is not `timeout`.
   return statOf(leader.parent).isShell && !leader.isTimeout;
 }
 

@@ -16,7 +16,7 @@ import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
 import { asPostName, parameters, WRITES } from './parameters.ts';
 import { type Session, sentJob } from './session.ts';
-import { fitting, isShownAs, LONGEST_ID, type Shown } from './shown.ts';
+import { fitting, isShownAs, LONGEST_ID } from './shown.ts';
 
 export const destination = {
   channel: z.string().optional().describe('The full name, such as team.plan'),
@@ -83,7 +83,7 @@ export async function post(
 ): Promise<z.infer<typeof postTool.outputSchema>> {
   const { mention = [], id } = given;
   const content = textOrData(given.text, given.data);
-  const exactName = given.reply_to && inbox.shown.exactId(given.reply_to, given.channel);
+  const exactName = given.reply_to && inbox.shown.repliedId(given.reply_to, given);
   const [typedName, contextId] = [exactName, given.context_id].map(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
@@ -178,16 +178,11 @@ function questionOf(
   name: string,
   { to, author, isByNumber }: { to: string | undefined; author: string | undefined; isByNumber: boolean },
 ): Item | undefined {
-  const hasSender = ({ direct, from }: Pick<Shown, 'direct' | 'from'>): boolean =>
-    (!to || (!!direct && isNamed(from, to))) && (!author || from === author);
-  const [only, ...taken] = inbox.shown
+  const [only, ...others] = inbox.shown
     .takenAs(channel, name)
-    .filter(({ page }) => (!isByNumber || page.id === name) && hasSender(page));
-  // The model may mean a post that it has only seen in the history, so the taken one must not be confirmed for it.
-  const alike = only && !isByNumber ? inbox.shown.lookAlikes(only.page, name).filter(hasSender) : [];
-  const others = [...taken.map(({ page }) => page), ...alike];
+    .filter(({ page }) => !isByNumber || page.id === name)
+    .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
-  // Without `--confirm explicit`, `reply_to` may match several posts, as long as they all have the same id.
-  if (inbox.explicit === undefined && others.every(({ id }) => id === only?.page.id)) return undefined;
+  if (inbox.explicit === undefined) return undefined;
   throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
 }

@@ -2,6 +2,7 @@
 import type { Agent } from '../../client/client.ts';
 import type { Epoch } from '../../client/epochs.ts';
 import { recipientOf } from '../../domain/client/direct.ts';
+import { isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { bareChannel } from '../../domain/names.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
@@ -79,11 +80,17 @@ export class ShownPosts {
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
-  /** The posts of this post's channel that `inbox` has not taken, and whose different ids are also shown as `name`. */
-  lookAlikes({ id, channel }: Shown, name: string): ShownPost[] {
-    if (!isShownAs(id, name)) return [];
-    const untaken = [...this.#posts.values()].filter((post) => post.item === undefined && post.channel === channel);
-    return untaken.filter((post) => post.id !== id && isShownAs(post.id, name));
+  /**
+   * The exact id of the post that a reply names, among the shown posts of its channel or from its recipient.
+   * @throws Plane3Error `mcp.which-post` if several different ids are shown as `name`.
+   */
+  repliedId(name: string, { to, channel }: Sent): string {
+    const isThere = (post: ShownPost): boolean =>
+      to ? !!post.direct && isNamed(post.from, to) : post.channel === bareChannel(channel);
+    const posts = [...this.#posts.values()].filter((post) => isThere(post) && isShownAs(post.id, name));
+    const [id, ...others] = new Set(posts.map((post) => post.id));
+    if (others.length > 0) throw new Plane3Error('mcp.which-post', { count: posts.length, id: JSON.stringify(name) });
+    return id ?? this.exactId(name, channel);
   }
 
   /** Turns a post's id, as a tool has shown it, back into the exact one. `channel` narrows the search. */
