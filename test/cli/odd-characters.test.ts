@@ -144,6 +144,7 @@ it('a direct reply finds such an id, and two ids that look the same are never gu
   await expect(call('confirm', { receipts: ['twin \ufffd'] })).rejects.toThrow(/2 /);
   await expect(call('post', { to: 'asker', reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
   await expect(call('post', { reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
+  await expect(call('post', { channel: 'to.asker', reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
   expect(await call('post', { reply_to: posts[1].receipt, text: 'yes' })).toMatchObject({ confirmed: true });
   expect(await asker.job({ to: 'asked', id: 'twin \ud83c' })).toMatchObject({ state: 'answered' });
 });
@@ -217,14 +218,15 @@ it('naming the sender tells two direct posts apart whose ids look the same', asy
     ['left', left, { to: 'middle', id: 'twin \ud83c' }],
     ['right', right, { to: 'middle', id: 'twin \ufffd' }],
   ];
-  for (const [, sender, job] of jobs) await sender.post({ ...job, text: 'twin' });
+  for (const [, sender, job] of jobs) await sender.post({ ...job, text: 'twin', contextId: 'talk' });
   const { call } = await application('middle');
+  await call('inbox', { limit: 1, wait_seconds: 50 });
   await call('history', { channel: 'to.middle' });
   const reply = { reply_to: 'twin \ufffd', text: 'yes' };
   await expect(call('post', reply)).rejects.toThrow(/needs its destination/);
   for (const [to, sender, job] of jobs) {
     await call('post', { ...reply, to });
-    expect(await sender.job(job)).toMatchObject({ state: 'answered' });
+    expect(await sender.job(job)).toMatchObject({ state: 'answered', reply: { contextId: 'talk' } });
   }
 });
 

@@ -95,7 +95,7 @@ export async function post(
   const isShown = !named || inbox.shown.takenAs(channel, named).length === 1;
   const target = isShown ? undefined : await replyTarget(agent, channel, named, input.to);
   const replyTo = target?.replyTo ?? named;
-  const meant = { to: input.to, author: target?.author, isByNumber: replyTo !== named };
+  const meant = { to: input.to, author: target?.author };
   const question = replyTo && !target?.addendum ? questionOf(inbox, channel, replyTo, meant) : undefined;
   const answered = question?.head ?? (target && foundQuestion(agent, target, input.to));
   const asker = answered && nameOf(answered.from.id);
@@ -176,11 +176,10 @@ function questionOf(
   inbox: McpInbox,
   channel: string,
   name: string,
-  { to, author, isByNumber }: { to: string | undefined; author: string | undefined; isByNumber: boolean },
+  { to, author }: { to: string | undefined; author: string | undefined },
 ): Item | undefined {
   const [only, ...others] = inbox.shown
     .takenAs(channel, name)
-    .filter(({ page }) => !isByNumber || page.id === name)
     .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
   if (inbox.explicit === undefined) return undefined;

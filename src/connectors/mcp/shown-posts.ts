@@ -74,19 +74,21 @@ export class ShownPosts {
 
   /** The posts of this channel that were taken under this id or receipt; unconfirmed ones if there are any. */
   takenAs(channel: string, name: string): Item[] {
-    const isNamed = ({ receipt, page }: Item): boolean =>
-      page.channel === channel && (receipt === name || isShownAs(page.id, name));
+    const isNamed = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(name);
     const held = this.#held().filter(isNamed);
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
   /**
-   * The exact id of the post that a reply names, among the shown posts of its channel or from its recipient.
-   * @throws Plane3Error `mcp.which-post` if several different ids are shown as `name`.
+   * The exact id of the post that a reply names. Looks first on the reply's channel, and among the direct posts that the
+   * reply's recipient has sent. If none of those is shown as `name`, falls back to `exactId`.
+   * @throws Plane3Error `mcp.which-post` if those posts have several different ids that are shown as `name`.
    */
   repliedId(name: string, { to, channel }: Sent): string {
+    const bare = bareChannel(channel);
+    const recipient = to || recipientOf(bare);
     const isThere = (post: ShownPost): boolean =>
-      to ? !!post.direct && isNamed(post.from, to) : post.channel === bareChannel(channel);
+      post.channel === bare || (!!recipient && !!post.direct && isNamed(post.from, recipient));
     const posts = [...this.#posts.values()].filter((post) => isThere(post) && isShownAs(post.id, name));
     const [id, ...others] = new Set(posts.map((post) => post.id));
     if (others.length > 0) throw new Plane3Error('mcp.which-post', { count: posts.length, id: JSON.stringify(name) });
