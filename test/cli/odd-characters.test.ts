@@ -144,9 +144,15 @@ it('a direct reply finds such an id, and two ids that look the same are never gu
   await expect(call('confirm', { receipts: ['twin \ufffd'] })).rejects.toThrow(/2 /);
   await expect(call('post', { to: 'asker', reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
   await expect(call('post', { reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
-  await expect(call('post', { channel: 'to.asker', reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
+  await expect(call('post', { channel: 'to.asker', reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(
+    /receipt.*no "channel"/,
+  );
   expect(await call('post', { reply_to: posts[1].receipt, text: 'yes' })).toMatchObject({ confirmed: true });
   expect(await asker.job({ to: 'asked', id: 'twin \ud83c' })).toMatchObject({ state: 'answered' });
+  expect(await call('post', { to: 'asker', reply_to: `#${posts[2].seq}`, text: 'yes' })).toMatchObject({
+    confirmed: true,
+  });
+  expect(await asker.job({ to: 'asked', id: 'twin \ufffd' })).toMatchObject({ state: 'answered' });
 });
 
 it('a reply by a receipt that is also another post’s id is advised to name the sender', async () => {

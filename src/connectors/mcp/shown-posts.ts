@@ -72,7 +72,7 @@ export class ShownPosts {
     }
   }
 
-  /** The posts of this channel that were taken under this id or receipt; unconfirmed ones if there are any. */
+  /** The posts of this channel that were taken under this exact id or receipt; unconfirmed ones if there are any. */
   takenAs(channel: string, name: string): Item[] {
     const isNamed = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(name);
     const held = this.#held().filter(isNamed);
@@ -80,9 +80,9 @@ export class ShownPosts {
   }
 
   /**
-   * The exact id of the post that a reply names. Looks first on the reply's channel, and among the direct posts that the
-   * reply's recipient has sent. If none of those is shown as `name`, falls back to `exactId`.
-   * @throws Plane3Error `mcp.which-post` if those posts have several different ids that are shown as `name`.
+   * The exact id of the post that a reply names. Searches the shown posts that are on the reply's channel, or are direct
+   * posts from its recipient. If none is shown as `name`, uses `exactId`.
+   * @throws Plane3Error `mcp.which-post` if the first search finds several different ids.
    */
   repliedId(name: string, { to, channel }: Sent): string {
     const bare = bareChannel(channel);
