@@ -13,7 +13,7 @@ import { isShownAs } from './shown.ts';
 export type Sent = Partial<Record<'id' | 'to' | 'channel', string | undefined>>;
 
 /** Whether the call names the post's channel or its recipient, or names no destination at all. */
-function mayShareDestination(post: Sent, call: Sent): boolean {
+export function mayShareDestination(post: Sent, call: Sent): boolean {
   if (!call.to && !call.channel) return true;
   const [postChannel, callChannel] = [bareChannel(post.channel), bareChannel(call.channel)];
   if (callChannel && callChannel === postChannel) return true;

@@ -7,7 +7,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { bareChannel } from '../../domain/names.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
 import { type Item, RECENT_MAX } from './keeper.ts';
-import { type Sent, SentIds } from './sent-ids.ts';
+import { mayShareDestination, type Sent, SentIds } from './sent-ids.ts';
 import { isShownAs, type Shown } from './shown.ts';
 
 export interface ShownPost
@@ -80,15 +80,15 @@ export class ShownPosts {
   }
 
   /**
-   * The exact id of the post that a reply names. Searches the shown posts that are on the reply's channel, or are direct
-   * posts from its recipient. If none is shown as `name`, uses `exactId`.
-   * @throws Plane3Error `mcp.which-post` if the first search finds several different ids.
+   * The exact id of the post that a reply names. The candidates are the shown posts with the reply's destination, and the
+   * direct posts from the reply's recipient. If no candidate is shown as `name`, uses `exactId`.
+   * @throws Plane3Error `mcp.which-post` if candidates with different ids are shown as `name`.
    */
   repliedId(name: string, { to, channel }: Sent): string {
-    const bare = bareChannel(channel);
-    const recipient = to || recipientOf(bare);
+    if (!to && !channel) return this.exactId(name);
+    const recipient = to || recipientOf(bareChannel(channel));
     const isThere = (post: ShownPost): boolean =>
-      post.channel === bare || (!!recipient && !!post.direct && isNamed(post.from, recipient));
+      mayShareDestination(post, { to, channel }) || (!!recipient && !!post.direct && isNamed(post.from, recipient));
     const posts = [...this.#posts.values()].filter((post) => isThere(post) && isShownAs(post.id, name));
     const [id, ...others] = new Set(posts.map((post) => post.id));
     if (others.length > 0) throw new Plane3Error('mcp.which-post', { count: posts.length, id: JSON.stringify(name) });
