@@ -236,22 +236,26 @@ it('naming the sender tells two direct posts apart whose ids look the same', asy
   }
 });
 
-it('a follow-up to the model’s own direct post does not confirm a received one that looks the same', async () => {
-  const partner = await mesh.connect(await addAgent(mesh.station, { name: 'partner', direct: true }));
-  await addAgent(mesh.station, { name: 'follower', direct: true, read: ['to.>'] });
-  const { call } = await application('follower', { confirm: 'explicit' });
-  await call('post', { to: 'partner', id: 'twin \ud83c', text: 'own' });
-  await partner.post({ to: 'follower', id: 'twin \ud83d', text: 'received' });
-  const [own] = (await call('history', { channel: 'to.partner' })).posts;
-  const [{ receipt }] = (await call('inbox', { wait_seconds: 50 })).posts;
+it.each(['post', 'history'])(
+  'a follow-up to the model’s own post, as %s shows it, does not confirm a received one that looks the same',
+  async (tool) => {
+    const [to, from] = [`${tool}_partner`, `${tool}_follower`];
+    const partner = await mesh.connect(await addAgent(mesh.station, { name: to, direct: true }));
+    await addAgent(mesh.station, { name: from, direct: true, read: ['to.>'] });
+    const { call } = await application(from, { confirm: 'explicit' });
+    const posted = await call('post', { to, id: 'twin \ud83c', text: 'own' });
+    await partner.post({ to: from, id: 'twin \ud83d', text: 'received' });
+    const [own] = tool === 'post' ? [posted] : (await call('history', { channel: `to.${to}` })).posts;
+    const [{ receipt }] = (await call('inbox', { wait_seconds: 50 })).posts;
 
-  const reply = { to: 'partner', text: 'more' };
-  await expect(call('post', { ...reply, reply_to: own.id })).rejects.toThrow(/2 posts/);
-  expect(await call('post', { ...reply, reply_to: `#${own.seq}` })).toMatchObject({ confirmed: false });
-  expect(await call('post', { ...reply, reply_to: receipt })).toMatchObject({ confirmed: true });
-  const { items } = await partner.history('to.partner');
-  expect(items.slice(1).map(({ msg }) => msg.replyTo)).toEqual(['twin \ud83c', 'twin \ud83d']);
-});
+    const reply = { to, text: 'more' };
+    await expect(call('post', { ...reply, reply_to: own.id })).rejects.toThrow(/2 posts/);
+    expect(await call('post', { ...reply, reply_to: `#${own.seq}` })).toMatchObject({ confirmed: false });
+    expect(await call('post', { ...reply, reply_to: receipt })).toMatchObject({ confirmed: true });
+    const { items } = await partner.history(`to.${to}`);
+    expect(items.slice(1).map(({ msg }) => msg.replyTo)).toEqual(['twin \ud83c', 'twin \ud83d']);
+  },
+);
 
 it('without receipts, two ids that look the same are refused, and their numbers tell them apart', async () => {
   const ids = ['twin \ud83c', 'twin \ufffd'];

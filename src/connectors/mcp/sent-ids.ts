@@ -34,14 +34,18 @@ export class SentIds {
     if (id.toWellFormed().includes('\ufffd')) this.#posts.set(JSON.stringify([id, to, channel]), { id, to, channel });
   }
 
+  /** The remembered ids of the posts that have the call's destination. */
+  idsAt(call: Sent): string[] {
+    return [...this.#posts.values()].flatMap((post) => (mayShareDestination(post, call) ? (post.id ?? []) : []));
+  }
+
   /**
    * The exact id of the post that a call means. If no such post is known, returns the call's own id.
    * @throws Plane3Error `mcp.which-id` if the call can mean several posts.
    */
   exactId(call: Sent & { id: string }): string {
-    const posts = [...this.#posts.values()].filter((post) => mayShareDestination(post, call));
     const isMeant = (id: string): boolean => isShownAs(id, call.id) || id === this.#listed.get(call.id);
-    const ids = [...new Set(posts.flatMap(({ id }) => id ?? []).filter(isMeant))];
+    const ids = [...new Set(this.idsAt(call).filter(isMeant))];
     if (ids.length <= 1) return ids[0] ?? call.id;
     for (const id of ids) this.#listed.set(spelledOut(id), id);
     const listed = ids.map((id) => `"${spelledOut(id)}"`).join(', ');

@@ -80,8 +80,8 @@ export class ShownPosts {
   }
 
   /**
-   * The exact id of the post that a reply names. The candidates are the shown posts with the reply's destination, and the
-   * direct posts from the reply's recipient. If no candidate is shown as `name`, uses `exactId`.
+   * The exact id of the post that a reply names. The candidates are the shown or sent posts that went to the reply's
+   * channel or recipient, and the direct posts from that recipient. Without a destination or a match, uses `exactId`.
    * @throws Plane3Error `mcp.which-post` if candidates with different ids are shown as `name`.
    */
   repliedId(name: string, { to, channel }: Sent): string {
@@ -89,10 +89,10 @@ export class ShownPosts {
     const recipient = to || recipientOf(bareChannel(channel));
     const isThere = (post: ShownPost): boolean =>
       mayShareDestination(post, { to, channel }) || (!!recipient && !!post.direct && isNamed(post.from, recipient));
-    const posts = [...this.#posts.values()].filter((post) => isThere(post) && isShownAs(post.id, name));
-    const [id, ...others] = new Set(posts.map((post) => post.id));
-    if (others.length > 0) throw new Plane3Error('mcp.which-post', { count: posts.length, id: JSON.stringify(name) });
-    return id ?? this.exactId(name, channel);
+    const shownIds = [...this.#posts.values()].filter(isThere).map((post) => post.id);
+    const ids = [...new Set([...shownIds, ...this.sent.idsAt({ to, channel })])].filter((id) => isShownAs(id, name));
+    if (ids.length > 1) throw new Plane3Error('mcp.which-post', { count: ids.length, id: JSON.stringify(name) });
+    return ids[0] ?? this.exactId(name, channel);
   }
 
   /** Turns a post's id, as a tool has shown it, back into the exact one. `channel` narrows the search. */
