@@ -250,6 +250,7 @@ it.each(['post', 'history'])(
 
     const reply = { to, text: 'more' };
     await expect(call('post', { ...reply, reply_to: own.id })).rejects.toThrow(/2 posts/);
+    await expect(call('post', { text: 'more', reply_to: own.id })).rejects.toThrow(/2 posts|needs its destination/);
     expect(await call('post', { ...reply, reply_to: `#${own.seq}` })).toMatchObject({ confirmed: false });
     expect(await call('post', { ...reply, reply_to: receipt })).toMatchObject({ confirmed: true });
     const { items } = await partner.history(`to.${to}`);

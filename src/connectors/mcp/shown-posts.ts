@@ -81,7 +81,8 @@ export class ShownPosts {
 
   /**
    * The exact id of the post that a reply names. The candidates are the shown or sent posts that went to the reply's
-   * channel or recipient, and the direct posts from that recipient. Without a destination or a match, uses `exactId`.
+   * channel or recipient, and the direct posts from that recipient. If the reply names no destination, or no candidate
+   * matches, falls back to `this.exactId`.
    * @throws Plane3Error `mcp.which-post` if candidates with different ids are shown as `name`.
    */
   repliedId(name: string, { to, channel }: Sent): string {
