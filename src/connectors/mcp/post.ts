@@ -88,7 +88,7 @@ export async function post(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
   const shown = typedName && !given.channel && !given.to ? await inbox.shown.directPost(agent, typedName) : undefined;
-  // The recipient is known only now, so check again that none of the posts sent to it looks the same.
+  // The recipient is known only now. This throws if the id can mean several posts to or from it.
   if (shown && given.reply_to) inbox.shown.repliedId(given.reply_to, { to: shown.to });
   const named = shown?.name ?? typedName;
   const input = shown ? { ...given, to: shown.to } : given;

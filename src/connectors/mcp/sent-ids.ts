@@ -34,7 +34,7 @@ export class SentIds {
     if (id.toWellFormed().includes('\ufffd')) this.#posts.set(JSON.stringify([id, to, channel]), { id, to, channel });
   }
 
-  /** The ids that were sent or cancelled at the call's destination; all of them if it names none. */
+  /** The remembered ids that were sent or cancelled at the call's destination; all of them if it names none. */
   idsAt(call: Sent): string[] {
     return [...this.#posts.values()].flatMap((post) => (mayShareDestination(post, call) ? (post.id ?? []) : []));
   }
