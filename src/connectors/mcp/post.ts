@@ -88,7 +88,8 @@ export async function post(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
   const shown = typedName && !given.channel && !given.to ? await inbox.shown.directPost(agent, typedName) : undefined;
-  // The recipient is known only now. This throws if the id can mean several posts to or from it.
+  // The recipient is known only now, so check again.
+  // This throws if posts to or from the recipient have different ids that look like `reply_to`.
   if (shown && given.reply_to) inbox.shown.repliedId(given.reply_to, { to: shown.to });
   const named = shown?.name ?? typedName;
   const input = shown ? { ...given, to: shown.to } : given;
