@@ -186,13 +186,24 @@ it.each(['channel', 'direct'])(
     const [{ receipt }] = (await call('inbox', { limit: 1 })).posts;
     const [, { id, seq }] = (await call('history', { channel })).posts;
 
-    await expect(call('post', { ...back, reply_to: id, text: 'no' })).rejects.toThrow(/2 posts.*receipt/s);
+    await expect(call('post', { ...back, reply_to: id, text: 'no' })).rejects.toThrow(
+      /the id "twin \ufffd" can mean 2 posts.*receipt/s,
+    );
     expect(await call('post', { ...back, reply_to: `#${seq}`, text: 'yes' })).toMatchObject({ confirmed: false });
     expect(await call('post', { ...back, reply_to: receipt, text: 'yes' })).toMatchObject({ confirmed: true });
     const replies = await sender.history(back.channel ?? `to.${from}`, { from: to });
     expect(replies.items.map(({ msg }) => msg.replyTo)).toEqual(ids.toReversed());
   },
 );
+
+it('a refusal quotes an id as it was shown, so that the model can copy it into its reply', async () => {
+  const { channel } = await pending('quoted', [{ id: HALF, text: 'question' }]);
+  const { call } = await application('quoted', { confirm: 'explicit' });
+  await call('inbox');
+  const refusal = await call('post', { reply_to: SHOWN, text: 'yes' }).catch(({ message }) => message);
+  const [, copied] = /a reply to "(.*?)" needs its destination/.exec(refusal);
+  expect(await call('post', { channel, reply_to: copied, text: 'yes' })).toMatchObject({ confirmed: true });
+});
 
 it('a reply to a confirmed post does not confirm a pending one that looks the same', async () => {
   const { channel } = await pending('late', [

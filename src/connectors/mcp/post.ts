@@ -16,7 +16,7 @@ import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
 import { asPostName, parameters, WRITES } from './parameters.ts';
 import { type Session, sentJob } from './session.ts';
-import { fitting, isShownAs, LONGEST_ID } from './shown.ts';
+import { fitting, isShownAs, LONGEST_ID, quotedId } from './shown.ts';
 
 export const destination = {
   channel: z.string().optional().describe('The full name, such as team.plan'),
@@ -186,5 +186,5 @@ function questionOf(
     .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
   if (inbox.explicit === undefined) return undefined;
-  throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
+  throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: quotedId(name) });
 }

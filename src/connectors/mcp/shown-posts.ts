@@ -8,7 +8,7 @@ import { bareChannel } from '../../domain/names.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
 import { type Item, RECENT_MAX } from './keeper.ts';
 import { mayShareDestination, type Sent, SentIds } from './sent-ids.ts';
-import { isShownAs, type Shown } from './shown.ts';
+import { isShownAs, quotedId, type Shown } from './shown.ts';
 
 export interface ShownPost
   extends Pick<Shown, 'id' | 'seq' | 'channel' | 'from' | 'at' | 'direct' | 'receipt' | 'context_id'> {
@@ -74,9 +74,9 @@ export class ShownPosts {
 
   /** The posts of this channel that were taken under this exact id or receipt; unconfirmed ones if there are any. */
   takenAs(channel: string, name: string): Item[] {
-    const isNamed = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(name);
-    const held = this.#held().filter(isNamed);
-    return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
+    const hasName = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(name);
+    const held = this.#held().filter(hasName);
+    return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(hasName);
   }
 
   /**
@@ -92,7 +92,7 @@ export class ShownPosts {
       mayShareDestination(post, { to, channel }) || (!!recipient && !!post.direct && isNamed(post.from, recipient));
     const shownIds = [...this.#posts.values()].filter(isThere).map((post) => post.id);
     const ids = [...new Set([...shownIds, ...this.sent.idsAt({ to, channel })])].filter((id) => isShownAs(id, name));
-    if (ids.length > 1) throw new Plane3Error('mcp.which-post', { count: ids.length, id: JSON.stringify(name) });
+    if (ids.length > 1) throw new Plane3Error('mcp.which-post', { count: ids.length, id: quotedId(name) });
     return ids[0] ?? this.exactId(name, channel);
   }
 
@@ -141,9 +141,9 @@ export class ShownPosts {
     // If one sender sent all these posts, and their ids differ but look the same, `to` cannot tell them apart.
     const areAlike = posts.every(({ id, direct, from }) => direct && from === post.from && isShownAs(id, name));
     if (areAlike && posts.some(({ id }) => id !== post.id))
-      throw new Plane3Error('mcp.which-post', { count: posts.length, id: JSON.stringify(name) });
+      throw new Plane3Error('mcp.which-post', { count: posts.length, id: quotedId(name) });
     const places = posts.map(({ direct, from, channel }) => (direct ? `to "${from}"` : `channel "${channel}"`));
-    throw new Plane3Error('mcp.which-channel', { id: JSON.stringify(name), places: [...new Set(places)].join(' or ') });
+    throw new Plane3Error('mcp.which-channel', { id: quotedId(name), places: [...new Set(places)].join(' or ') });
   }
 
   async #numbered(agent: Agent, name: string): Promise<ShownPost[]> {

@@ -24,7 +24,7 @@ export const mcpErrors = defineErrors({
   },
   'mcp.which-post': {
     kind: 'refuse',
-    template: '{count} posts of this channel have the id {id}',
+    template: 'the id {id} can mean {count} posts',
     help: 'Nothing was sent. Give the receipt of the post as reply_to. If it has no receipt, give its seq, as in "#9". For a direct post, give "to" and no "channel".',
   },
   'mcp.which-id': {
