@@ -1,6 +1,11 @@
 /** Strings that readers of JSON lines have trouble with. */
 import fc from 'fast-check';
 
+/** A text that ends in an unpaired surrogate. */
+export const HALF = 'build passed 🎉'.slice(0, 14);
+/** `HALF` as MCP and `--json` show it. */
+export const SHOWN = 'build passed \ufffd';
+
 const PIECES = [...'\n\r\v\f\x1c\x85\u2028\u2029\0"\\🎉', '\ud83c', '\udbff', '\udc00', '\udce9', 'ud83c', '\\ud83c'];
 const codeUnit = fc.nat(0xffff).map((unit) => String.fromCharCode(unit));
 

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
 import { type Agent, type AgentOptions, connectAgent } from '../../src/client/client.ts';
 import { addAgent, type IssuedAgent, openWorkstation, type Workstation as Station } from '../../src/manager/embed.ts';
-import { joinDurably } from './agents.ts';
+import { joinDurably, untilHandedOff } from './agents.ts';
 import { COTAL } from './cli.ts';
 import { Workstation } from './workstation.ts';
 
@@ -49,6 +49,15 @@ export class RunningMesh {
     const agent = await this.connect(await this.add(name));
     for (const channel of channels) await joinDurably(agent, channel);
     return agent;
+  }
+
+  /** Makes the agent `name` the only member of `team.NAME`, with these posts pending. */
+  async pending(name: string, posts: object[]) {
+    const channel = `team.${name}`;
+    const [reader, writer] = [await this.member(name, channel), await this.member(`${name}_writer`)];
+    for (const post of posts) await writer.post({ channel, ...post });
+    await untilHandedOff(reader, posts.length);
+    return { channel, reader, writer };
   }
 
   /** After `restore`, the mesh is at its old address, or with `isMoved` at another. */
