@@ -364,7 +364,8 @@ it('an id with a real backslash is no spelling of another id, as long as no refu
   const { call } = await application('speller');
   for (const id of ['job \ud83c', 'job \\ud83c']) await call('post', { to: 'spelled', id, text: 'work' });
   await call('cancel', { to: 'spelled', id: 'job \\ud83c' });
-  const { stdout } = await ws.run(['inbox', '--as', 'spelled', '--json']);
+  const { code, stdout, stderr } = await ws.run(['inbox', '--as', 'spelled', '--json']);
+  expect(code, stderr).toBe(0);
   expect(JSON.parse(stdout)).toMatchObject({ id: 'job \ufffd' });
 });
 

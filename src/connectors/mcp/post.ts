@@ -88,7 +88,7 @@ export async function post(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
   const shown = typedName && !given.channel && !given.to ? await inbox.shown.directPost(agent, typedName) : undefined;
-  // The recipient is known only now, so check again.
+  // Only now is the recipient known, so look-alikes can be refused.
   // This throws if posts to or from the recipient have different ids that look like `reply_to`.
   if (shown && given.reply_to) inbox.shown.repliedId(given.reply_to, { to: shown.to });
   const named = shown?.name ?? typedName;

@@ -48,7 +48,10 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
 /** Whether `name` is this id, either exactly or as the transport shows it, with U+FFFD for an unpaired surrogate. */
 export const isShownAs = (id: string, name: string): boolean => id === name || id.toWellFormed() === name;
 
-/** Quotes an id for an error, as the transport shows it. A model would copy a `\u` escape as plain text. */
+/**
+ * Quotes an id for an error, as the transport shows it. `JSON.stringify` alone writes an unpaired surrogate as a `\u`
+ * escape, which a model would copy as plain text.
+ */
 export const quotedId = (id: string): string => JSON.stringify(id.toWellFormed());
 
 const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
