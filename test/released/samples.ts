@@ -23,6 +23,7 @@ export const RELEASES = [
   '5f06649',
   '5aa8d62',
   '071d846',
+  '057445d',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
