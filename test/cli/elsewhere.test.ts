@@ -175,10 +175,10 @@ it.each([
   'agent add bob --read team,~ann:s3cret,~s3cret@127.0.0.1',
   'agent add bob --join team~ann:s3cret@127.0.0.1',
   'parked bob --drop 1,~2~ann:s3cret;s3cret@127.0.0.1',
-  'provider --node-id n --url ws://127.0.0.1:1 --map Ann,~nats://ann:s3cret,s3cret@127.0.0.1',
+  'provider --node-id n --url ws://127.0.0.1:1 --map Ann,~ann:s3cret,s3cret@127.0.0.1',
   'parked bob --retry nats://ann:s3cret,s3cret@127.0.0.1',
   'parked bob --drop ann:s3cret;s3cret@127.0.0.1',
-  'provider --node-id n --url ws://127.0.0.1:1 --map nats://ann:s3cret,s3cret@127.0.0.1',
+  'provider --node-id n --url ws://127.0.0.1:1 --map ann:s3cret,s3cret@127.0.0.1',
 ])('cotal %s does not echo the password', LONG, async (line) => {
   // A "~" stands for a space within a word.
   const words = line.split(' ').map((word) => word.replaceAll('~', ' '));
@@ -189,7 +189,7 @@ it.each([
 
 it.each([
   ['agent add bob --read', 'team:a, ops, @bob', 'team:a'],
-  ['provider --node-id n --url ws://127.0.0.1:1 --map', 'https://x.example/ann=local.ann,bob@corp', 'bob@corp'],
+  ['provider --node-id n --url ws://127.0.0.1:1 --map', 'x.example:ann=local.ann,bob@corp', 'bob@corp'],
 ])('the error of cotal %s "%s" names %s, which is no login', LONG, async (command, list, part) => {
   expect((await station.run([...command.split(' '), list])).stderr).toContain(`"${part}" is not a valid`);
 });

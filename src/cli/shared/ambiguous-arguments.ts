@@ -1,6 +1,6 @@
 /** Refuses command lines that commander would read in a way that was hardly meant. */
 import type { Command } from 'commander';
-import { nonEmpty, urls } from './flags.ts';
+import { checkAgentOption, nonEmpty, urls } from './flags.ts';
 
 /** These say who acts, on what, or when. Other options may be repeated, as by a wrapper that sets defaults. */
 const ONLY_ONCE = ['--as', '--to', '--id', '--reply-to', '--file', '--at', '--in', '--class', '--step', '--snapshot'];
@@ -29,6 +29,7 @@ export function checkValues(command: Command, warn: (line: string) => void): voi
     command.on(`option:${option.name()}`, (value: string) => {
       if (command.options.some(({ long }) => long === value)) command.error(`${name} needs a value before ${value}`);
       if (/<(file|dir)>/.test(option.flags)) nonEmpty(name)(value);
+      if (name === '--as') checkAgentOption(name, value);
       if (Object(option.parseArg).unit === 'ms' && mayMeanSeconds(value)) {
         const number = Number(value);
         warn(`! ${name} ${number} means ${number} ms; for seconds write ${number}s`);
