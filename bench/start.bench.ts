@@ -59,7 +59,7 @@ function measure({ cotal, bare, PATH }: Installation, folder: string, { quick }:
       timed('bare', () => run('node', bare, url, creds, subject, text));
       timed('post', () => command('post team.plan hello --as alice'));
       timed('ask', () => command('ask team.ask question --as alice --id answered'));
-      timed('inbox', () => command('inbox --as bob'));
+      timed('inbox', () => command('inbox --as bob --confirm'));
     }
     for (let round = 0; round < (quick ? 1 : 5); round++) {
       command('down');

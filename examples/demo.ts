@@ -127,16 +127,19 @@ async function story(): Promise<void> {
   expect('the mesh is running again', (await cotal('up', '--detach', '--standby')).code === 0);
 
   chapter('Bob comes back');
-  const read = await quietly('inbox', '--as', 'bob', '--json', '--wait', '15000', '--limit', '2');
+  const read = await quietly('inbox', '--confirm', '--as', 'bob', '--json', '--wait', '15000', '--limit', '2');
   for (const text of textsOf(read)) say(`    bob reads: ${text}`);
   expect('he reads both posts, in order', textsOf(read).join('|') === 'the plan, part one|the plan, part two');
-  const again = await quietly('inbox', '--as', 'bob', '--json');
+  const again = await quietly('inbox', '--confirm', '--as', 'bob', '--json');
   expect('and gets each of them only once', textsOf(again).length === 0 && again.code === 0);
 
   chapter('Carol tries to read them');
   expect('she may not join', (await cotal('join', 'team.plan', '--as', 'carol')).code === 1);
   expect('she may not read its history', (await cotal('channel', 'history', 'team.plan', '--as', 'carol')).code === 1);
-  expect('and she received nothing', textsOf(await quietly('inbox', '--as', 'carol', '--json')).length === 0);
+  expect(
+    'and she received nothing',
+    textsOf(await quietly('inbox', '--confirm', '--as', 'carol', '--json')).length === 0,
+  );
 }
 
 let code = 0;

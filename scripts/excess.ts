@@ -147,7 +147,7 @@ try {
   const parked = facts.find(({ name }) => name === 'delivery.parked').value?.[0]?.count ?? 0;
   const missing = () => [...owed].filter((text) => !arrived.has(text));
   const hasAll = async (): Promise<boolean> => {
-    const { stdout } = await ws.run(['inbox', '--as', 'away', '--json']);
+    const { stdout } = await ws.run(['inbox', '--confirm', '--as', 'away', '--json']);
     for (const [text] of stdout.matchAll(/quiet\d+-\d+/g)) arrived.add(text);
     return missing().length === 0;
   };

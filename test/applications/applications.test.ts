@@ -105,7 +105,7 @@ describe.each(applications)('$name', (application) => {
       () => seen,
     );
     expect(tree).toContain(`└─ carol (id ${answersOf(seen)[0].id}, `);
-    expect(await succeed('cotal inbox --as carol')).toBe('no new posts\n');
+    expect(await succeed('cotal inbox --confirm --as carol')).toBe('no new posts\n');
   });
 
   // Only the worker notices that the daemon is gone, so one application is enough for that.

@@ -14,7 +14,7 @@ it('an empty inbox says that the daemon is behind, on stderr and in the note of 
   const cotal = cotalOf(mesh);
   for (const name of ['ann', 'bob']) await cotal.run('agent', 'add', name, '--direct');
   const empty = { code: 0, stdout: expect.stringMatching(/^no new posts\n?$/) };
-  expect(await cotal.run('inbox', '--as', 'bob')).toMatchObject({ ...empty, stderr: '' });
+  expect(await cotal.run('inbox', '--confirm', '--as', 'bob')).toMatchObject({ ...empty, stderr: '' });
 
   const pause = '$JS.API.CONSUMER.PAUSE.CHAT_main.fanout';
   const connection = await connectAllowed(await atHand(mesh), [pause]);
@@ -23,7 +23,9 @@ it('an empty inbox says that the daemon is behind, on stderr and in the note of 
   await cotal.run('post', '--to', 'bob', 'hello', '--as', 'ann');
 
   const behind = expect.stringContaining('the delivery daemon is behind');
-  const reads = [[], ['--no-confirm'], ['--addressed']].map((flags) => cotal.run('inbox', '--as', 'bob', ...flags));
+  const reads = [['--confirm'], ['--no-confirm'], ['--addressed']].map((flags) =>
+    cotal.run('inbox', '--as', 'bob', ...flags),
+  );
   for (const read of await Promise.all(reads)) expect(read).toMatchObject({ ...empty, stderr: behind });
   const bob = await applicationsOf({ ws: { root: mesh.root, home: cotal.env.COTAL_HOME } }).application('bob');
   for (const addressed of [false, true]) {

@@ -77,7 +77,7 @@ it("a damaged copy loses no post, neither its member's nor another's, through a 
   copyOf('stopped');
   flipBit(ws.root, 'DLV_main', 'bob-2');
   const said = await up();
-  expect((await cotal('inbox --as bob --limit 1')).stdout).toContain('bob-1');
+  expect((await cotal('inbox --confirm --as bob --limit 1')).stdout).toContain('bob-1');
   await post('solo', ['carol-3']);
   await awaitPending('carol', 3);
   await cotal('down');

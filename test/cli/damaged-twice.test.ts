@@ -209,7 +209,7 @@ it.each(PROGRESS)('damage to %s, and later to INBOX, repeats no job', async (str
   copyOf('stopped');
   flipBit(ws.root, stream, text);
   await up();
-  expect((await cotal('inbox --as carol --limit 2 --wait 60s')).stdout).toContain('carol-2');
+  expect((await cotal('inbox --confirm --as carol --limit 2 --wait 60s')).stdout).toContain('carol-2');
   await awaitPending('carol', 0);
   await removeConfirmed();
   await mendInbox('bob-4');
@@ -276,7 +276,7 @@ it('an entry that was refilled behind newer ones does not bring those back at th
   copyOf('stopped');
   flipBit(ws.root, 'INBOX_main', 'bob-1');
   await up();
-  expect((await cotal('inbox --as bob --limit 6 --wait 60s')).stdout.match(/bob-\d/g).sort()).toEqual(BOBS);
+  expect((await cotal('inbox --confirm --as bob --limit 6 --wait 60s')).stdout.match(/bob-\d/g).sort()).toEqual(BOBS);
   await awaitPending('bob', 0);
   await removeConfirmed();
   await mendInbox('carol-1');
@@ -316,7 +316,7 @@ it('after CHAT was lost, a mark beyond the writer counts for nothing, although n
   copyOf('stopped');
   rmSync(filesOf('CHAT_main')[0], { recursive: true });
   await up();
-  await cotal('inbox --as bob --limit 1 --wait 60s');
+  await cotal('inbox --confirm --as bob --limit 1 --wait 60s');
   const fresh = numbered('fresh', 40);
   await post('team', fresh.slice(0, 4));
   await awaitPending('bob', BOBS.length - 1 + 4);
@@ -341,7 +341,7 @@ it('after CHAT was lost, a mark beyond the writer counts for nothing, although i
   const state = readFileSync(path);
   await up();
   await post('team', fresh.slice(4));
-  await cotal('inbox --as bob --limit 1 --wait 60s');
+  await cotal('inbox --confirm --as bob --limit 1 --wait 60s');
   await awaitPending('bob', BOBS.length - 1 + fresh.length);
   await awaitCopies('bob', 3);
   await removeConfirmed();

@@ -96,7 +96,7 @@ it('a link acknowledges the hosted messages that a fast member confirms', async 
   await until(() => acknowledged() === 80, acknowledged).finally(() => database.close());
 
   await fetch(`${url}/v1/dm`, dm);
-  const { stdout } = await cotal('inbox', '--as', 'ann', '--wait', '1m');
+  const { stdout } = await cotal('inbox', '--confirm', '--as', 'ann', '--wait', '1m');
   expect(stdout, 'its number would name another post to "purge --post"').toMatch(/^hosted\.[^#]*: hello\n$/);
   for (const each of [link, server]) {
     each.kill('SIGTERM');

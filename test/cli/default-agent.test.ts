@@ -17,7 +17,7 @@ it('an agent that is added with --join gets the posts of those channels, and may
     joined: [{ channel: 'team.plan', state: 'durable' }],
   });
   expect(await ws.run(['post', 'team.plan', 'hello', '--as', 'bob'])).toMatchObject({ code: 0 });
-  expect((await ws.run(['inbox', '--as', 'ann', '--wait', '1m'])).stdout).toContain('local.bob: hello');
+  expect((await ws.run(['inbox', '--confirm', '--as', 'ann', '--wait', '1m'])).stdout).toContain('local.bob: hello');
 });
 
 it.each(['team.>', 'team plan', '', ' ', ','])('agent add refuses --join "%s", and adds nobody', async (channels) => {
@@ -45,6 +45,6 @@ it('agent add --join without a daemon says that the join is not durable, and a l
   const added = await ws.run(['agent', 'add', 'fay', '--join', 'late']);
   expect(added).toMatchObject({ code: 0, stdout: expect.stringContaining('durable backstop unestablished') });
   await ws.run(['up', '--detach']);
-  await ws.run(['inbox', '--as', 'fay']);
+  await ws.run(['inbox', '--confirm', '--as', 'fay']);
   expect((await ws.run(['members', 'late', '--json'])).stdout).toContain('local.fay');
 });

@@ -77,7 +77,7 @@ it('direct posts outlast outages, lost rows and a restore, and ask says in one l
   await up('--port', '0');
   expect((await ws.run(['agent', 'grant', 'bob', '--read', ''])).stdout).toContain('may read to.bob and post to to.*');
   await cotal('post --to bob last --as alice');
-  for (const command of ['inbox --wait 30s', 'channel history to.bob']) {
+  for (const command of ['inbox --confirm --wait 30s', 'channel history to.bob']) {
     expect((await cotal(`${command} --as bob`)).match(/(?<=bob: ).*/g)).toEqual(['queued', 'well?', 'last']);
   }
 });

@@ -55,13 +55,15 @@ it(
     const away = (...words: string[]) => other.run(words, { cwd: other.folder });
     expect((await away('join', 'team', '--as', 'bob.creds')).stdout).toContain('(durable)');
     await station.run(['post', 'team', 'over there', '--as', 'alice']);
-    expect((await away('inbox', '--as', file, '--limit', '1', '--wait', '30000')).stdout).toContain('over there');
+    expect((await away('inbox', '--confirm', '--as', file, '--limit', '1', '--wait', '30000')).stdout).toContain(
+      'over there',
+    );
     expect(existsSync(join(other.folder, '.cotal'))).toBe(false);
 
     writeFileSync(`${file}.cut`, readFileSync(file, 'utf8').replace(/-----BEGIN CERTIFICATE[\s\S]*/, ''));
-    await refused(away('inbox', '--as', `${file}.cut`), 'the CA is missing');
+    await refused(away('inbox', '--confirm', '--as', `${file}.cut`), 'the CA is missing');
     await station.run(['agent', 'retire', 'bob']);
-    await refused(away('inbox', '--as', file), 'revoked');
+    await refused(away('inbox', '--confirm', '--as', file), 'revoked');
   },
 );
 

@@ -65,7 +65,7 @@ it('a loop that fills the quota of a member takes no post from others, and the l
   await cotal('down delivery');
   await cotal('up --detach');
   expect(await cotal('post team.b second --as quiet')).toContain('at its quota');
-  expect((await cotal('inbox --as away')).match(/\b(x|first|second)$/gm)).toEqual([...'xxxxx', 'first']);
+  expect((await cotal('inbox --confirm --as away')).match(/\b(x|first|second)$/gm)).toEqual([...'xxxxx', 'first']);
 });
 
 it('a limit that is too small for the members is named with the one that is needed, and no purge is advised', async () => {

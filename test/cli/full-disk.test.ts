@@ -65,7 +65,7 @@ describe('a full disk', () => {
 
     rmSync(filler());
     await done('up --detach');
-    const { stdout } = await ws.run(['inbox', '--as', 'bob', '--json', '--limit', 2, '--wait', '60s']);
+    const { stdout } = await ws.run(['inbox', '--confirm', '--as', 'bob', '--json', '--limit', 2, '--wait', '60s']);
     expect(stdout.match(/first|second/g)?.sort()).toEqual(['first', 'second']);
   });
 

@@ -237,7 +237,7 @@ it('inbox --follow says when the mesh stops, and when it is back', async () => {
   await mesh.member('fan', 'team.f');
   const post = (text) => ws.run(['post', 'team.f', text, '--as', 'poster']);
   await mesh.add('poster');
-  const follower = ws.start(['inbox', '--as', 'fan', '--follow', '--limit', 2]);
+  const follower = ws.start(['inbox', '--confirm', '--as', 'fan', '--follow', '--limit', 2]);
   await post('before');
   await ws.said(follower, 'before');
   await ws.run(['down']);

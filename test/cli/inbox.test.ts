@@ -1,4 +1,4 @@
-/** `cotal inbox`: a look, posts that others hold, and a machine whose clock is off. */
+/** `cotal inbox`: when it confirms, a look, posts that others hold, and a machine whose clock is off. */
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Agent } from '../../src/client/client.ts';
@@ -32,6 +32,29 @@ async function member(name: string, posts: number): Promise<{ agent: Agent; post
   return { agent, post };
 }
 
+it('into a pipe or a socket, cotal inbox confirms only with --confirm, and refuses a program that has not chosen', async () => {
+  const { agent } = await member('piped', 2);
+  const advice = expect.stringMatching(/stay pending.*repeat the command with --confirm/);
+  const [pipe, socket] = [await ws.shell('cotal inbox --as piped | grep 2$'), await ws.run(['inbox', '--as', 'piped'])];
+  expect([pipe.code, printed(pipe.stdout), pipe.stderr]).toEqual([0, ['2'], advice]);
+  expect([socket.code, printed(socket.stdout), socket.stderr]).toEqual([0, ['1', '2'], advice]);
+  for (const flags of [['--json'], ['--follow'], ['--wait', '0'], ['--limit', '1']]) {
+    const { code, stdout, stderr } = await ws.run(['inbox', '--as', 'piped', ...flags]);
+    expect([code, printed(stdout)]).toEqual([64, []]);
+    expect(stdout + stderr).toMatch(/--confirm.*--no-confirm.*cotal work/);
+  }
+  expect((await agent.pendingCount()).pending).toBe(2);
+  expect(await ws.shell('cotal inbox --as piped --confirm | grep -c .')).toMatchObject({ stdout: '2\n', stderr: '' });
+  expect(await ws.run(['inbox', '--as', 'piped'])).toMatchObject({ code: 0, stdout: 'no new posts\n', stderr: '' });
+});
+
+it('into a terminal or a file, cotal inbox confirms without a flag', async () => {
+  const { agent } = await member('filed', 2);
+  expect(printed((await ws.shell('cotal inbox --as filed --limit 1 >saved; cat saved')).stdout)).toEqual(['1']);
+  expect((await ws.terminal('cotal inbox --as filed').ended).code).toBe(0);
+  await until(async () => (await agent.pendingCount()).pending === 0, 'a post is still pending');
+});
+
 it('cotal inbox --no-confirm prints all pending posts without changing their order or their attempt counts', async () => {
   const { agent } = await member('ann', 300);
   const { posts, giveBack } = await agent.take({ limit: 3 });
@@ -45,7 +68,7 @@ it('cotal inbox --no-confirm prints all pending posts without changing their ord
   const read = await readAll(agent, { limit: 297, idleMs: 60_000 });
   expect(read.map((post) => `${textOf(post)}/${post.attempt}`)).toEqual(numbers(4, 300).map((text) => `${text}/1`));
 
-  const { code, stdout, stderr } = await ws.run(['inbox', '--as', 'ann']);
+  const { code, stdout, stderr } = await ws.run(['inbox', '--confirm', '--as', 'ann']);
   expect([code, stdout, stderr]).toEqual([0, 'no new posts\n', '• 1 post is put off or held by another reader\n']);
 });
 
@@ -92,6 +115,6 @@ it('a rejoin made while the daemon is down takes effect once it is back, even fr
   const env = clockOffBy(-600_000);
   await ws.run(['join', 'team.again', '--as', 'cid'], { env });
   await ws.run(['up', '--detach']);
-  expect(printed((await ws.run(['inbox', '--as', 'cid'], { env })).stdout)).toEqual(['1', '2']);
+  expect(printed((await ws.run(['inbox', '--confirm', '--as', 'cid'], { env })).stdout)).toEqual(['1', '2']);
   expect(await agent.memberships()).toContainEqual(expect.objectContaining({ channel: 'team.again', state: 'active' }));
 });

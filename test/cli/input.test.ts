@@ -74,7 +74,9 @@ describe('input to commands', () => {
     expect(mentions.match(/^!.*/gm)).toEqual([
       '! @raeder gets no copy: no agent of this name is a member of team.text',
     ]);
-    expect(await run('cotal inbox --as reader --wait 30s')).toContain('reader, raeder: grün\n  │ team.text #99');
+    expect(await run('cotal inbox --confirm --as reader --wait 30s')).toContain(
+      'reader, raeder: grün\n  │ team.text #99',
+    );
   });
 
   it.each([

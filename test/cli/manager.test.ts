@@ -45,7 +45,7 @@ it('the manager that cotal up starts adds, changes and retires agents, and the n
   await ws.run(['post', 'team.a', 'taken back', '--as', 'sam']);
   const granted = await ws.run(['agent', 'grant', 'alice', '--read', 'team.b', '--json']);
   expect(granted.json(), granted.stderr).toMatchObject({ read: ['team.b'], post: ['team.>'], effect: 'withdrawn' });
-  const inbox = await ws.run(['inbox', '--as', 'alice', '--json', '--wait', 200]);
+  const inbox = await ws.run(['inbox', '--confirm', '--as', 'alice', '--json', '--wait', 200]);
   expect([inbox.code, inbox.stdout], inbox.stderr).toEqual([0, '']);
   const retired = await ws.run(['agent', 'retire', 'alice', '--json']);
   expect(retired.json(), retired.stderr).toMatchObject({ state: 'retired', already: false, memberships: 1 });

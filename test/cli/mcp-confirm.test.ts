@@ -67,6 +67,15 @@ it('cotal mcp --confirm explicit leaves a shown post pending until the model con
   expect((await reader.take()).posts.map(({ message }) => textOf(message))).toEqual(posted.slice(10));
 });
 
+it('by default, a post that the model has only seen stays pending when its application ends', async () => {
+  const { reader } = await reading('mortal', 'seen');
+  const { client, call } = await application('mortal');
+  expect(texts(await call('inbox'))).toEqual(['seen']);
+  await client.close();
+  expect((await reader.pendingCount()).pending).toBe(1);
+  expect(texts(await (await application('mortal')).call('inbox', { wait_seconds: 50 }))).toEqual(['seen']);
+});
+
 it('cotal mcp refuses to confirm by a post id that two unconfirmed posts share', async () => {
   const { channel, reader } = await reading('twins', 'one');
   await (await mesh.member('twins_other')).post({ channel, text: 'two', id: 'p1' });

@@ -220,7 +220,7 @@ it('the id that ask shows with U+FFFD waits for the same job again, and cancels 
   await call('ask', { ...question, id });
   expect(await call('post', { to: 'clerk', text: 'question', id })).toMatchObject({ id: SHOWN, duplicate: true });
   expect(await call('cancel', { to: 'clerk', id })).toMatchObject({ cancelled: true });
-  expect((await ws.run(['inbox', '--as', 'clerk', '--json'])).stdout).toBe('');
+  expect((await ws.run(['inbox', '--confirm', '--as', 'clerk', '--json'])).stdout).toBe('');
 });
 
 it('the id of a model’s own job is not confused with one that it has received, or sent to another agent', async () => {
@@ -345,7 +345,7 @@ it.each([
       expect(await call('post', { to, id, text: 'work' })).toMatchObject({ duplicate: true });
       expect(await call('cancel', { to, id })).toMatchObject({ cancelled: true });
     }
-    expect((await ws.run(['inbox', '--as', to, '--json'])).stdout).toBe('');
+    expect((await ws.run(['inbox', '--confirm', '--as', to, '--json'])).stdout).toBe('');
   },
 );
 
@@ -364,7 +364,7 @@ it('an id with a real backslash is no spelling of another id, as long as no refu
   const { call } = await application('speller');
   for (const id of ['job \ud83c', 'job \\ud83c']) await call('post', { to: 'spelled', id, text: 'work' });
   await call('cancel', { to: 'spelled', id: 'job \\ud83c' });
-  const { code, stdout, stderr } = await ws.run(['inbox', '--as', 'spelled', '--json']);
+  const { code, stdout, stderr } = await ws.run(['inbox', '--confirm', '--as', 'spelled', '--json']);
   expect(code, stderr).toBe(0);
   expect(JSON.parse(stdout)).toMatchObject({ id: 'job \ufffd' });
 });

@@ -17,12 +17,14 @@ const mesh = new RunningMesh(['--history', '10'], {
   COTAL_DELIVERY_LEASE_FENCE_MS: '8000',
 });
 const { application, rawApplication } = applicationsOf(mesh);
+const SHOWN = { confirm: 'shown' };
 
 it('cotal mcp starts without a mesh, connects once one runs, and follows changes of the agent’s permissions', async () => {
   const root = join(mesh.ws.folder, 'later');
   const { client, call } = await application('late', { root });
   expect((await client.listTools()).tools.map(({ name }) => name)).toEqual([
     'inbox',
+    'confirm',
     'post',
     'ask',
     'cancel',
@@ -34,7 +36,7 @@ it('cotal mcp starts without a mesh, connects once one runs, and follows changes
   await expect(call('inbox')).rejects.toThrow('ask your user');
   symlinkSync(mesh.ws.root, root);
   const { principal: you } = await mesh.member('late', 'team.late');
-  expect(await call('inbox')).toEqual({ you, posts: [], more: false });
+  expect(await call('inbox')).toEqual({ you, posts: [], more: false, unconfirmed: 0 });
   await expect(call('post', { channel: 'ops', text: 'hi' })).rejects.toThrow(/^(?!.*grant).*ask your user to allow/s);
   await expect(call('history', { channel: 'ops' })).rejects.toThrow('ask your user to allow');
   await grantAgent(mesh.station, { principal: you, post: ['>'] });
@@ -64,12 +66,12 @@ it('cotal mcp truncates a post that is too long for one tool result, and lets th
     await writer.post({ channel, text, id: `p${n}` });
     await untilHandedOff(reader, n + 1);
   }
-  const first = await application('reader');
+  const first = await application('reader', SHOWN);
   expect(texts(await first.call('history', { channel, limit: 2 }))).toEqual(later.slice(-2));
   const answer = await first.call('inbox');
   expect(answer).toMatchObject({ more: true, posts: [{ id: 'p0', from: 'local.writer', truncated: true }] });
   await first.client.close();
-  const { call } = await application('reader');
+  const { call } = await application('reader', SHOWN);
   const pages = answer.posts;
   while (pages.at(-1)?.truncated)
     pages.push(...(await call('history', { channel, id: 'p0', offset: pages.at(-1)?.next_offset })).posts);
@@ -89,7 +91,7 @@ it('cotal mcp pulls only the posts that it shows, so later posts arrive in order
   for (const text of posted) await writer.post({ channel, text });
   await untilHandedOff(reader, 25);
   expect((await mesh.ws.run(['inbox', '--as', 'looker', '--no-confirm'])).stdout.split('\n')).toHaveLength(26);
-  const { call } = await application('looker');
+  const { call } = await application('looker', SHOWN);
   const read: string[] = [];
   while (read.length < 20) read.push(...texts(await call('inbox')));
   await until(async () => (await reader.pendingCount()).pending === 5, 'the answers are not confirmed');
@@ -107,7 +109,7 @@ it('cotal mcp pulls only the posts that it shows, so later posts arrive in order
 
 it('a post is delivered again when the client cancels the cotal mcp call that returned it, or the response cannot be written', async () => {
   const [carol, dave] = [await mesh.member('carol', 'team.cut'), await mesh.member('dave')];
-  const { child, send, next } = await rawApplication('carol');
+  const { child, send, next } = await rawApplication('carol', SHOWN);
   const inbox = (id: number) => send('tools/call', { name: 'inbox', arguments: { wait_seconds: 50 } }, id);
   await dave.post({ channel: 'team.cut', text: 'crossed' });
   inbox(1);

@@ -57,7 +57,7 @@ it('with keys and settings lost, the advice of cotal up leads back to the mesh, 
   writeFileSync(ws.file('broker/mesh.json'), /\{.*\}/.exec(refusal)[0]);
   expect(settings()).toEqual(before);
   await cotal('up --detach --port 0');
-  expect(await cotal('inbox --as bob --wait 60000 --limit 1')).toContain('kept');
+  expect(await cotal('inbox --confirm --as bob --wait 60000 --limit 1')).toContain('kept');
   await cotal('down');
 });
 

@@ -85,7 +85,7 @@ it('jq and Python read every post of inbox --json, whatever its strings are', as
     'random',
     texts.map((text) => ({ data: { [text]: text } })),
   );
-  const output = await jsonOf('inbox', '--as', 'random');
+  const output = await jsonOf('inbox', '--confirm', '--as', 'random');
   expect(run('jq', ['--slurp', 'length'], output)).toBe('100\n');
   expect(readByPython(output).map(({ parts }) => parts[0].data)).toEqual(
     texts.map(withoutHighHalves).map((text) => ({ [text]: text })),

@@ -266,7 +266,7 @@ it('an agent that is added after new posts to an older CHAT does not get those',
   await cotal(`agent add gone --direct ${MAIN}`);
   await as('alice', (alice) => alice.post({ to: 'gone', text: 'for the successor' }));
   await up(MAIN);
-  expect((await cotal(`inbox --as gone --limit 1 --wait 60s ${MAIN}`)).stdout).toContain('for the successor');
+  expect((await cotal(`inbox --confirm --as gone --limit 1 --wait 60s ${MAIN}`)).stdout).toContain('for the successor');
 });
 
 it('up only warns of an older DLV if no entry lacks its copy, and does so once', async () => {

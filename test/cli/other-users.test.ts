@@ -119,7 +119,7 @@ it('up names a file or folder that root has left, with the chown, and loses noth
     expect(stderr).not.toMatch(/move .*away/);
   }
   await ran(0, service, 'up', '--detach');
-  expect((await ran(0, service, 'inbox', '--as', 'bob')).stdout).toContain('kept');
+  expect((await ran(0, service, 'inbox', '--confirm', '--as', 'bob')).stdout).toContain('kept');
 });
 
 it('root follows a link to a folder of the service, but gives it nothing in another folder', LONG, async () => {
@@ -265,7 +265,7 @@ it('an agent whose file cannot be read is not taken for gone, and a stranger lea
   expect(doctor.stdout + doctor.stderr).toContain(CHOWN);
   expect(doctor.stderr).not.toMatch(/^\s+at /m);
   chownSync(path, SERVICE, SERVICE);
-  await ran(0, service, 'inbox', '--as', 'bob');
+  await ran(0, service, 'inbox', '--confirm', '--as', 'bob');
   for (const words of [['agent', 'list'], ['down']]) {
     const { stderr } = await ran(1, { env: { WRAPPER: asUser(STRANGER) } }, ...words);
     expect(stderr).toContain(`the workspace belongs to ${serviceName}`);
@@ -307,7 +307,9 @@ it(
     for (const name of ['foreign.creds', '..foreign']) lchownSync(join(secret, name), STRANGER, STRANGER);
     await ran(0, root, 'inbox', '--as', join(secret, 'pod.creds'), '--no-confirm');
     for (const name of ['foreign.creds', 'outside.creds']) {
-      expect((await ran(1, root, 'inbox', '--as', join(secret, name))).stderr).toMatch(/a link leads to|denied/);
+      expect((await ran(1, root, 'inbox', '--confirm', '--as', join(secret, name))).stderr).toMatch(
+        /a link leads to|denied/,
+      );
     }
   },
 );
@@ -321,7 +323,7 @@ const alone = { env: { ...root.env, WRAPPER: 'unshare -pf --mount-proc --kill-ch
 it('as a container’s only process, a command reads stdin, keeps its exit code and ends at TERM', LONG, async () => {
   const piped = `echo piped | WRAPPER='${alone.env.WRAPPER}' cotal post jobs - --as alice`;
   expect(await ws.shell(piped)).toMatchObject({ code: 0 });
-  expect((await ran(0, alone, 'inbox', '--as', 'bob', '--wait', '1m')).stdout).toContain('piped');
+  expect((await ran(0, alone, 'inbox', '--confirm', '--as', 'bob', '--wait', '1m')).stdout).toContain('piped');
   expect((await ran(64, alone, 'up', '--detach', '--root', at('other'))).stderr).toContain('without --detach');
 
   // It waits for its stdin, and has no handler of its own.

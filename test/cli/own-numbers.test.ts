@@ -35,7 +35,7 @@ it('a space keeps the lifetime of its lease, and inbox goes by the window of the
   await untilHandedOff(bob, 2);
   for await (const post of bob.read({ limit: 2 })) await post.retryLater({ delayMs: 600_000 });
   await bob.close();
-  const { code, stderr } = await ws.run(['inbox', '--as', 'bob']);
+  const { code, stderr } = await ws.run(['inbox', '--confirm', '--as', 'bob']);
   expect([code, stderr]).toEqual([
     0,
     expect.stringContaining('2 posts are put off or held by another reader, and 1 more'),

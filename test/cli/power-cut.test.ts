@@ -61,7 +61,7 @@ it('keys, agents, memberships and acknowledged posts survive a power cut', async
     async () => (await ws.run(['up', '--detach'])).code === 0,
     () => ws.log(),
   );
-  const inbox = await ws.run(['inbox', '--as', 'bob', '--json']);
+  const inbox = await ws.run(['inbox', '--confirm', '--as', 'bob', '--json']);
   expect(inbox.json()).toMatchObject({ channel: 'team', parts: [{ kind: 'text', text: 'hello' }] });
 });
 

@@ -148,7 +148,7 @@ describe('cotal provider', () => {
       () => readFileSync(health, 'utf8'),
     );
     await entries(1);
-    const inbox = await cotal.run('inbox', '--as', 'ann', '--limit', '1', '--wait', '30000', '--json');
+    const inbox = await cotal.run('inbox', '--confirm', '--as', 'ann', '--limit', '1', '--wait', '30000', '--json');
     expect(inbox.last()).toMatchObject({
       channel: expect.stringMatching(/^hosted\.node_one_[a-z0-9]+\.general$/),
       durable: true,
@@ -192,7 +192,7 @@ describe('cotal provider', () => {
     await plane.post('after');
     await owed(2);
     expect(plane.agent('Dan')).toMatchObject({ delivery_ack_seq: 0 });
-    const inbox = await cotal.run('inbox', '--as', 'dan', '--limit', '2', '--wait', '60000', '--json');
+    const inbox = await cotal.run('inbox', '--confirm', '--as', 'dan', '--limit', '2', '--wait', '60000', '--json');
     const texts = inbox.json<{ parts: { text: string }[] }>().map(({ parts }) => parts[0]?.text);
     expect(new Set(texts)).toEqual(new Set(['before', 'after']));
     await until(
@@ -229,7 +229,7 @@ describe('cotal provider', () => {
     );
     await plane.post('meanwhile');
     expect((await cotal.run('agent', 'grant', 'fay', '--read', 'hosted.>')).code).toBe(0);
-    const inbox = await cotal.run('inbox', '--as', 'fay', '--limit', '2', '--wait', '60000', '--json');
+    const inbox = await cotal.run('inbox', '--confirm', '--as', 'fay', '--limit', '2', '--wait', '60000', '--json');
     const texts = inbox.json<{ parts: { text: string }[] }>().map(({ parts }) => parts[0]?.text);
     expect(new Set(texts), inbox.stderr).toEqual(new Set(['before', 'meanwhile']));
     await until(

@@ -80,7 +80,7 @@ it('cotal doctor and pending name a member that has read a full window of posts 
 it('cotal inbox confirms no post when its stdout or its pipe is closed', async () => {
   const erin = await member('erin', 3);
   const shell = (script: string) =>
-    promisify(execFile)('sh', ['-c', script, COTAL, 'inbox', '--as', 'erin'], {
+    promisify(execFile)('sh', ['-c', script, COTAL, 'inbox', '--confirm', '--as', 'erin'], {
       cwd: ws.root,
       env: { ...process.env, COTAL_HOME: ws.home },
     });
@@ -88,7 +88,6 @@ it('cotal inbox confirms no post when its stdout or its pipe is closed', async (
   await shell('mkfifo pipe; exec 3<>pipe 4>pipe 3<&-; "$0" "$@" >&4');
   expect((await shell('"$0" "$@" --limit 1 | head -1')).stdout).toMatch(/: 1\n$/);
   expect((await readAll(erin, { idleMs: 0 })).map(textOf)).toEqual(['2', '3']);
-  expect((await shell('"$0" "$@" --help')).stdout).toContain('use --limit instead of "| head"');
 });
 
 it('a client that holds an unconfirmed post keeps reading after the streams were recreated', async () => {

@@ -111,7 +111,7 @@ it('isPending() of a child is false once its request is cancelled', async () => 
 it.each([[[]], [['--limit', '1', '--follow']]])('cotal inbox %j prints no orphan', async (flags) => {
   const { expert, cancel } = await refunds();
   await cancel();
-  const { code, stdout } = await ws.run(['inbox', '--as', expert.name, ...flags]);
+  const { code, stdout } = await ws.run(['inbox', '--confirm', '--as', expert.name, ...flags]);
   expect([code, stdout.match(/(refund|wanted)$/gm)]).toEqual([0, ['wanted']]);
   await hasPending(expert, 0);
 });

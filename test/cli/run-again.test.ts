@@ -39,7 +39,7 @@ async function atEachWrite(leastWrites: number, prepare) {
 }
 
 const credsOf = (name: string) => ws.read(`space.KEY/agents/local.${name}.creds`);
-const inboxOf = async (name: string) => (await ran(`inbox --as ${name}`)).stdout;
+const inboxOf = async (name: string) => (await ran(`inbox --confirm --as ${name}`)).stdout;
 async function gets(name: string, to: string) {
   await ran(`post ${to} for-${name} --as alice`);
   expect(await inboxOf(name)).toContain(`for-${name}`);

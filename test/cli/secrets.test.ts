@@ -71,7 +71,7 @@ it('no seed, JWT or post body appears in any log, recording, inspector frame, me
   expect([joined.code, joined.stdout]).toEqual([0, expect.stringContaining('"state":"durable"')]);
   expect((await ran('post', 'team.general', BODY, '--as', 'alice')).code).toBe(0);
   await until(async () => (await ran('pending')).stdout.includes('bob'), daemon.stderr, 60_000);
-  const inbox = await ws.run(['inbox', '--as', 'bob', '--wait', 30_000, '--json']);
+  const inbox = await ws.run(['inbox', '--confirm', '--as', 'bob', '--wait', 30_000, '--json']);
   expect(inbox.stdout).toContain(BODY);
   for (const words of [['doctor'], ['members', 'team.general'], ['agent', 'list'], ['agent', 'retire', 'bob']]) {
     await ran(...words);

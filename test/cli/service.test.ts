@@ -134,7 +134,7 @@ it(
     const beside = await ws.run(['inspect', '--no-open', '--json']);
     expect(beside.stderr).toContain(`A "cotal up" in the foreground (pid ${mesh.pid}) runs this mesh`);
     expect(beside.json().error.help).not.toContain('runs this mesh');
-    expect((await ws.run(['inbox', '--as', 'nobody'])).stderr).not.toContain('runs this mesh');
+    expect((await ws.run(['inbox', '--confirm', '--as', 'nobody'])).stderr).not.toContain('runs this mesh');
     await stopMesh();
     expect((await ws.run(['inspect', '--no-open'])).stderr).not.toContain('runs this mesh');
     await startMesh([], { COTAL_ENTRYPOINT: '1' });

@@ -43,7 +43,7 @@ it('the application gets its own arguments and input, acts as the agent in any f
   const session = startLine(ws, `cotal session --as ann -- claude --json --help 'a $b' '' -- -V`);
   session.child.stdin.end('typed');
   expect(await session.ended).toMatchObject({ code: 7, stdout: '--json|--help|a $b||--|-V|typed' });
-  expect((await ws.run(['inbox', '--as', 'alice', '--wait', '1m'])).stdout).toMatch(/local\.ann.*hello/);
+  expect((await ws.run(['inbox', '--confirm', '--as', 'alice', '--wait', '1m'])).stdout).toMatch(/local\.ann.*hello/);
 });
 
 it.each([
@@ -118,7 +118,7 @@ it('Codex is woken through its queue, and a wake starts a turn only for a notice
   const tool = (session_id, more = {}) => hook(folder, { hook_event_name: 'PostToolUse', session_id, ...more });
   const queued = () => readFileSync(log, 'utf8').split('\n').slice(0, -1);
   const postAndAwaitWake = async () => {
-    await ws.run(['inbox', '--as', 'cody']);
+    await ws.run(['inbox', '--confirm', '--as', 'cody']);
     const before = queued().length;
     await ws.run(['post', '--to', 'cody', 'secret', '--as', 'alice']);
     await until(() => queued().length > before, 'no wake', 120_000);
@@ -140,7 +140,7 @@ it('Codex is woken through its queue, and a wake starts a turn only for a notice
   expect(await prompt('one', WAKE_PROMPT)).toMatchObject(noTurn);
 
   await postAndAwaitWake();
-  await ws.run(['inbox', '--as', 'cody']);
+  await ws.run(['inbox', '--confirm', '--as', 'cody']);
   expect(await prompt('one', WAKE_PROMPT)).toMatchObject(noTurn);
 
   await postAndAwaitWake();
@@ -181,7 +181,7 @@ it('Claude Code cannot be woken until it has a monitor, which a second one does 
   await Promise.all([first.printed('1 post'), second.printed('1 post')]);
   second.child.kill();
   await second.ended;
-  await ws.run(['inbox', '--as', 'moni']);
+  await ws.run(['inbox', '--confirm', '--as', 'moni']);
   await ws.run(['post', '--to', 'moni', 'two', '--as', 'alice']);
   await first.printed(/1 post.*\n.*1 post/);
   await untilWakeable('moni', false);
@@ -263,7 +263,7 @@ it('the Gemini entry of 0.11.0 starts a session whose hooks work, and the sessio
     '--as',
     `\${COTAL_AS:-ann}`,
   ];
-  const args = ['mcp', '--child', '--confirm', 'explicit', ...place];
+  const args = ['mcp', '--child', ...place];
   const mcpServers = { plane3: { command: COTAL, args, env: { COTAL_JOB: '$COTAL_JOB' }, trust: true } };
   const old = { mcpServers, hooks: { BeforeAgent: hooks, AfterTool: hooks, AfterAgent: hooks } };
   const env = { GEMINI_CLI_HOME: join(ws.folder, 'released') };

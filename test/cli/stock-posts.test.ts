@@ -96,7 +96,7 @@ it('posts beyond the format limits block no reader, and the log and cotal doctor
   await post('next');
   await untilHandedOff(frank, 2);
   await frank.close();
-  for (const command of ['channel history team.limits', 'inbox']) {
+  for (const command of ['channel history team.limits', 'inbox --confirm']) {
     const { code, output } = await mesh.shell(`cotal ${command} --as frank --json`);
     const posts = output.trim().split('\n');
     expect([code, ...posts.map((line) => JSON.parse(line).parts[0].text)]).toEqual([0, 'deepest', 'next']);

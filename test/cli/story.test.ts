@@ -46,7 +46,9 @@ const ran = async (...args: string[]) => {
   return done;
 };
 const texts = async (...args: string[]) =>
-  (await ran('inbox', '--as', 'bob', ...args)).json<{ parts: { text: string }[] }>().map(({ parts }) => parts[0]?.text);
+  (await ran('inbox', '--confirm', '--as', 'bob', ...args))
+    .json<{ parts: { text: string }[] }>()
+    .map(({ parts }) => parts[0]?.text);
 
 /** A killed broker has forgotten which copies were given back. It delivers them when their ack wait is over: 10 s, not 60. */
 async function shortenAckWait(): Promise<void> {

@@ -62,7 +62,9 @@ it('a person, a model and three workers talk in one channel, and each worker run
 
   // The person follows up by the number that her inbox shows.
   const { seq, msg: ofBob } = replies.find(({ msg }) => msg.from.id === 'local.bob');
-  expect((await cotal('inbox', '--as', 'alice', '--limit', '3', '--wait', '1m')).stdout).toContain(`#${seq}`);
+  expect((await cotal('inbox', '--confirm', '--as', 'alice', '--limit', '3', '--wait', '1m')).stdout).toContain(
+    `#${seq}`,
+  );
   const followUp = await cotal('post', channel, '@bob now 13 too', '--reply-to', `#${seq}`, '--as', 'alice');
   expect(followUp.stderr).toBe('');
   expect((await untilPosts(carol, channel, 7)).slice(5).map(({ msg }) => [msg.replyTo, textOf(msg)])).toEqual([

@@ -38,11 +38,11 @@ it('cotal inbox exits 1 while the daemon is frozen, and says that it is unknown 
   daemon = startProcess(mesh);
   await daemon.serving();
   await ran('join', 'team.a', '--as', 'bob');
-  expect((await ran('inbox', '--as', 'bob')).stdout).toBe('no new posts');
+  expect((await ran('inbox', '--confirm', '--as', 'bob')).stdout).toBe('no new posts');
   daemon.process.kill('SIGSTOP');
   await ran('post', 'team.a', 'is owed and not handed off', '--as', 'alice');
   // Each gives up after its time: both at once.
-  const inbox = ['inbox', '--as', 'bob'];
+  const inbox = ['inbox', '--confirm', '--as', 'bob'];
   const [told, json] = await Promise.all([cotal.run(...inbox), cotal.run(...inbox, '--json')]);
   expect([told.code, told.stdout]).toEqual([1, '']);
   expect(told.stderr).toMatch(/✗ no delivery daemon answered \w+ on ctl\.delivery/);
@@ -74,14 +74,14 @@ it('cotal inbox reports pending posts that do not arrive: exit 1 if none arrived
     },
   });
   await connection.flush();
-  const some = await ran('inbox', '--as', 'bob');
+  const some = await ran('inbox', '--confirm', '--as', 'bob');
   expect(some.stdout).toMatch(/was handed off$/);
   expect(some.stderr).toContain('! there may be more: no posts arrived, although 3 are pending (1 of them handed off)');
   owed = { pending: 2, handedOff: 0 };
-  const none = await cotal.run('inbox', '--as', 'bob', '--json');
+  const none = await cotal.run('inbox', '--confirm', '--as', 'bob', '--json');
   expect([none.code, none.json()]).toMatchObject([1, [{ error: { code: 'client.on-the-way' } }]]);
   owed = { pending: 0, handedOff: 0 };
-  expect((await ran('inbox', '--as', 'bob')).stdout).toBe('no new posts');
+  expect((await ran('inbox', '--confirm', '--as', 'bob')).stdout).toBe('no new posts');
   await connection.close();
 });
 
@@ -101,7 +101,7 @@ it('cotal pending and inbox exit 1 instead of reporting no posts while posts can
   }, 'bob is told that nothing is owed');
   const reason = 'posts wait that could not be fanned out: 1';
   expect(told.last()).toMatchObject({ member: 'local.bob', pending: null, reason });
-  const inbox = await cotal.run('inbox', '--as', 'bob');
+  const inbox = await cotal.run('inbox', '--confirm', '--as', 'bob');
   expect([inbox.code, inbox.stdout]).toEqual([1, '']);
   expect(inbox.stderr).toContain(reason);
   await connection.close();

@@ -40,7 +40,7 @@ it('with default timeouts a killed daemon is replaced once its lease expires, an
   expect(up.stderr()).toMatch(/; next attempt in ([12]?\d|30) s\n/);
   await ran('post', 'team', 'while nobody serves', '--as', 'alice');
   await ws.said(up, 'delivery daemon running again\n', 2 * numbers.leaseTtlMs);
-  const inbox = await ran('inbox', '--as', 'bob', '--wait', '20000');
+  const inbox = await ran('inbox', '--confirm', '--as', 'bob', '--wait', '20000');
   expect(inbox.json()).toMatchObject({ parts: [{ text: 'while nobody serves' }] });
 
   const ready = history.writes.find((write) => write.ready && write.atMs > killedMs);

@@ -45,7 +45,7 @@ async function ran(code: number, ...args: string[]): Promise<Ran> {
   return done;
 }
 const errorOf = (done: Ran) => done.last<{ error: { code: string; message: string } }>().error;
-const read = async (...args: string[]) => (await ran(0, 'inbox', ...args)).json<Record<string, unknown>>();
+const read = async (...args: string[]) => (await ran(0, 'inbox', '--confirm', ...args)).json<Record<string, unknown>>();
 const textsOf = (posts: Record<string, unknown>[]) => posts.map(({ parts }) => (parts as { text: string }[])[0]?.text);
 
 async function bobListens(channel: string): Promise<void> {
@@ -270,7 +270,7 @@ describe('commands with a daemon', () => {
     await serve();
     await ran(0, 'join', 'team.follow', '--as', 'bob');
     await ran(0, 'channel', 'set', 'team.loud', '--class', 'live');
-    const following = cotal.start('inbox', '--as', 'bob', '--follow', '--json');
+    const following = cotal.start('inbox', '--confirm', '--as', 'bob', '--follow', '--json');
     await bobListens('team.follow');
     // Joined by another command: the one that stays follows.
     await ran(0, 'join', 'team.loud', '--as', 'bob');
@@ -290,7 +290,7 @@ describe('commands with a daemon', () => {
   it('cotal inbox --follow leaves a post unconfirmed when its stdout is closed', async () => {
     await serve();
     await ran(0, 'join', 'team.pipe', '--as', 'bob');
-    const following = cotal.start('inbox', '--as', 'bob', '--follow', '--json');
+    const following = cotal.start('inbox', '--confirm', '--as', 'bob', '--follow', '--json');
     await bobListens('team.pipe');
     following.child.stdout?.destroy();
     await ran(0, 'post', 'team.pipe', 'unread', '--as', 'alice');
@@ -301,7 +301,7 @@ describe('commands with a daemon', () => {
   it('cotal inbox --wait waits for a post, and exits as soon as one arrives', async () => {
     await serve();
     await ran(0, 'join', 'team.wait', '--as', 'bob');
-    const waiting = cotal.start('inbox', '--as', 'bob', '--wait', '60000', '--json');
+    const waiting = cotal.start('inbox', '--confirm', '--as', 'bob', '--wait', '60000', '--json');
     const { consumers } = await jetstreamManager(await connectAsAccount(mesh));
     const isPulling = ({ name, num_waiting }) => name.startsWith('dlv_local-bob-') && num_waiting > 0;
     await until(async () => (await consumers.list('DLV_main').next()).some(isPulling), 'bob does not pull');
@@ -327,14 +327,14 @@ describe('commands given bad input', () => {
       [['join', 'team..x', '--as', 'bob'], 'name.channel'],
       [['post', 'team.>', 'x', '--as', 'bob'], 'name.channel.wildcard'],
       [['post', 'team.x', '', '--as', 'bob'], 'post.malformed'],
-      [['inbox', '--as', 'bob', '--limit', '0'], 'number.positive'],
-      [['inbox', '--as', 'bob', '--limit', '1.5'], 'number.positive'],
-      [['inbox', '--as', 'bob', '--wait', '-1'], 'number.positive'],
-      [['inbox', '--as', 'b.o.b'], 'name.principal'],
+      [['inbox', '--confirm', '--as', 'bob', '--limit', '0'], 'number.positive'],
+      [['inbox', '--confirm', '--as', 'bob', '--limit', '1.5'], 'number.positive'],
+      [['inbox', '--confirm', '--as', 'bob', '--wait', '-1'], 'number.positive'],
+      [['inbox', '--confirm', '--as', 'b.o.b'], 'name.principal'],
       [['channel', 'set', 'team.x', '--class', 'loud'], 'flag.word'],
       [['channel', 'history', 'team.x', '--as', 'bob', '--limit', '201'], 'number.positive'],
       [['join', 'team.x'], 'cli.usage'],
-      [['inbox', '--as', 'bob', '--frob'], 'cli.usage'],
+      [['inbox', '--confirm', '--as', 'bob', '--frob'], 'cli.usage'],
     ] as const) {
       const done = await cotal.run(...args, '--json');
       expect([args.join(' '), done.code, errorOf(done).code]).toEqual([args.join(' '), 64, code]);
@@ -342,7 +342,7 @@ describe('commands given bad input', () => {
   });
 
   it('cotal inbox and pending exit 1 for an unknown agent, and inbox names the missing credential file', async () => {
-    const done = await ran(1, 'inbox', '--as', 'nobody');
+    const done = await ran(1, 'inbox', '--confirm', '--as', 'nobody');
     expect(errorOf(done).code).toBe('agent.no-credential');
     expect(errorOf(done).message).toContain('local.nobody.creds');
     await serve();
@@ -353,11 +353,11 @@ describe('commands given bad input', () => {
     await serve();
     await ran(0, 'join', 'team.text', '--as', 'bob');
     await ran(0, 'post', 'team.text', 'red \u001b[31malert\u001b[0m\u0007', '--as', 'alice');
-    const done = await cotal.run('inbox', '--as', 'bob', '--wait', '5000');
+    const done = await cotal.run('inbox', '--confirm', '--as', 'bob', '--wait', '5000');
     expect(done.stdout).toMatch(/^team\.text #\d+ local\.alice: red alert�$/);
     // What was confirmed is pending until the daemon has removed it.
     const pending = async () => (await ran(0, 'pending', 'bob', '--json')).last<{ pending: number }>().pending;
     await until(async () => (await pending()) === 0, 'it is pending');
-    expect((await cotal.run('inbox', '--as', 'bob')).stdout).toBe('no new posts');
+    expect((await cotal.run('inbox', '--confirm', '--as', 'bob')).stdout).toBe('no new posts');
   });
 });

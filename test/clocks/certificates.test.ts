@@ -61,7 +61,9 @@ it('a cluster whose certificates have all expired is repaired as the manual says
   await station.cotal('post --to bob kept --as alice');
 
   station.clock.step(400 * DAY_S);
-  expect(await station.cotal('inbox --as bob', 1)).toMatch(/certificate has expired.*cotal cluster init --out nodes/s);
+  expect(await station.cotal('inbox --confirm --as bob', 1)).toMatch(
+    /certificate has expired.*cotal cluster init --out nodes/s,
+  );
   expect(await station.cotal('doctor', 1)).toContain('cotal cluster init --out nodes');
 
   await station.cotal('down');
@@ -73,6 +75,6 @@ it('a cluster whose certificates have all expired is repaired as the manual says
   await Promise.all(nodes.map((node) => node.kill()));
   await Promise.all(nodes.map((node) => node.start()));
   await station.cotal('up --detach --standby');
-  expect(await station.cotal('inbox --as bob --wait 60s')).toContain('kept');
+  expect(await station.cotal('inbox --confirm --as bob --wait 60s')).toContain('kept');
   await station.eventually('doctor');
 });

@@ -32,7 +32,7 @@ it('"up --standby" serves after all parts have crashed and the clock has come ba
   await station.cotal(`${UP} --standby`);
   await station.cotal('post --to bob after --as alice');
   for (const text of ['before', 'after'])
-    expect(await station.cotal('inbox --as bob --limit 1 --wait 60s')).toContain(text);
+    expect(await station.cotal('inbox --confirm --as bob --limit 1 --wait 60s')).toContain(text);
   await station.eventually('doctor');
 });
 
@@ -75,5 +75,5 @@ it('the job of a worker that was killed before a step back comes again', async (
   await worker.ended;
 
   station.clock.step(-HOUR_S);
-  expect(await station.cotal('inbox --as bob --limit 1 --wait 100s')).toContain('unfinished');
+  expect(await station.cotal('inbox --confirm --as bob --limit 1 --wait 100s')).toContain('unfinished');
 });

@@ -50,12 +50,12 @@ it('a mesh with TLS, a worker, an absent member and pending timers goes through 
     await station.eventually('doctor');
   }
 
-  expect((await station.cotal('inbox --as carol')).match(/day\d+/g)).toEqual(days.map((day) => `day${day}`));
+  expect((await station.cotal('inbox --confirm --as carol')).match(/day\d+/g)).toEqual(days.map((day) => `day${day}`));
   expect(lasting()).toEqual(atStart);
   expect(runs(worker.pid)).toBe(true);
 
-  expect(await station.cotal(`inbox --as ${fileOf('early')}`, 1)).toContain('refuses the credential');
-  await station.cotal(`inbox --as ${fileOf('late')}`);
+  expect(await station.cotal(`inbox --confirm --as ${fileOf('early')}`, 1)).toContain('refuses the credential');
+  await station.cotal(`inbox --confirm --as ${fileOf('late')}`);
   await station.cotal('agent retire late');
-  expect(await station.cotal(`inbox --as ${fileOf('late')}`, 1)).toContain('refuses the credential');
+  expect(await station.cotal(`inbox --confirm --as ${fileOf('late')}`, 1)).toContain('refuses the credential');
 }, 600_000);

@@ -134,7 +134,7 @@ it('a hosted link that is stuck, or cut off, fires an alert until it works again
   });
   expect(posted.ok).toBe(true);
   await fires('Plane3LinkStuck');
-  await sh('cotal inbox --as ann --wait 60000 --limit 1');
+  await sh('cotal inbox --confirm --as ann --wait 60000 --limit 1');
   await clears();
   await stop(hosted);
   await fires('Plane3LinkDown');

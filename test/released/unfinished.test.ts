@@ -21,7 +21,7 @@ async function cotal(...words: string[]) {
   expect(ran.code, ran.stdout + ran.stderr).toBe(0);
   return ran;
 }
-const plansOfBob = async () => (await cotal('inbox', '--as', 'bob')).stdout.match(/(?<!\.)plan \d/g);
+const plansOfBob = async () => (await cotal('inbox', '--confirm', '--as', 'bob')).stdout.match(/(?<!\.)plan \d/g);
 
 it.each([
   ['restore', 'loaded space main from the backup'],

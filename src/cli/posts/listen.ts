@@ -42,7 +42,7 @@ export const define: Define = (command, frame) => {
     );
   command.addHelpText(
     'after',
-    '\nA notice has only fixed words and numbers. The posts stay pending: read them with "cotal inbox --addressed",\nor with the tool inbox of "cotal mcp". The command ends with the process that started it,\nor once nobody reads its output.',
+    '\nA notice has only fixed words and numbers. The posts stay pending: read them with "cotal inbox --addressed --confirm",\nor with the tool inbox of "cotal mcp". The command ends with the process that started it,\nor once nobody reads its output.',
   );
   examples(command, 'cotal listen --as bob', 'cotal listen --as bob --json --max-wakes 20');
 };

@@ -29,9 +29,9 @@ interface Options {
 }
 
 const ABOUT = `
-The application is claude, codex or gemini. It gets the tools of "cotal mcp
---confirm explicit", and a notice when posts are for the agent. None of its
-settings is written. For other applications there is "cotal listen".`;
+The application is claude, codex or gemini. It gets the tools of "cotal mcp",
+and a notice when posts are for the agent. None of its settings is written.
+For other applications there is "cotal listen".`;
 
 export const define: Define = (command, frame) => {
   command

@@ -113,7 +113,7 @@ export class Output {
     return styleText(colour, text, { stream: process.stdout });
   }
 
-  /** Calls `tell` when nobody reads stdout any more, as after `cotal inbox --follow | head -1`. */
+  /** Calls `tell` when nobody reads stdout any more, as after `cotal inbox --follow --confirm | head -1`. */
   whenClosed(tell: () => void): void {
     this.#closed.push(tell);
   }

@@ -89,7 +89,7 @@ export function geminiEntry(usual: { as: string; root: string; space: string }):
     `--${name}`,
     `\${COTAL_${name.toUpperCase()}:-${value}}`,
   ]);
-  const args = ['mcp', '--child', '--confirm', 'explicit', ...place];
+  const args = ['mcp', '--child', ...place];
   const hooks = [{ hooks: [{ type: 'command', command: HOOK_COMMAND }] }];
   return {
     mcpServers: { plane3: { command: COTAL, args, env: { COTAL_JOB: '$COTAL_JOB' }, trust: true } },

@@ -68,7 +68,7 @@ export async function runSession(setting: SessionOptions): Promise<number> {
   async function run(): Promise<number> {
     const { folder } = socket as HookSocket;
     const options = Object.entries(place);
-    const mcp = ['mcp', '--confirm', 'explicit', ...options.map(([name, value]) => `--${name}=${value}`)];
+    const mcp = ['mcp', ...options.map(([name, value]) => `--${name}=${value}`)];
     const variables = Object.fromEntries(options.map(([name, value]) => [`COTAL_${name.toUpperCase()}`, value]));
     const isOneTurn = words.some((word) => application.oneTurn?.includes(word));
     writeSessionFile(folder, { ...place, wakesWhenIdle: application.wakes !== 'never' && !isOneTurn });

@@ -115,5 +115,7 @@ it('cotal ask exits 124 without a reply, and prints a later reply when it is rep
   expect(await cotal.run(...ask)).toMatchObject({ code: 0, stdout: 'yes\nindeed' });
   expect((await alice.history(channel)).items).toMatchObject([{ msg: { contextId: 'c' } }, { msg: { replyTo: 'q' } }]);
   await untilHandedOff(alice, 1);
-  expect((await cotal.run('inbox', '--as', 'alice')).stdout).toContain('local.bob (reply to "q", context "c\\n"): yes');
+  expect((await cotal.run('inbox', '--confirm', '--as', 'alice')).stdout).toContain(
+    'local.bob (reply to "q", context "c\\n"): yes',
+  );
 });
