@@ -40,11 +40,25 @@ it('COTAL_AS stands for an --as that is required, but not for an optional one, n
   });
 });
 
-it('agent add --join without a daemon says that the join is not durable, and a later inbox completes it', async () => {
+it('without a daemon, a join in the workspace holds at once, and one with an exported file exits 1', async () => {
+  const file = `${ws.folder}/gil.creds`;
+  await ws.run(['agent', 'add', 'gil', '--read', 'late,chat', '--join', 'again']);
+  await ws.run(['leave', 'again', '--as', 'gil']);
+  await ws.run(['agent', 'export', 'gil', '--out', file]);
+  await ws.run(['channel', 'set', 'chat', '--class', 'live']);
   await ws.run(['down', 'delivery']);
-  const added = await ws.run(['agent', 'add', 'fay', '--join', 'late']);
-  expect(added).toMatchObject({ code: 0, stdout: expect.stringContaining('durable backstop unestablished') });
+  await ws.run(['agent', 'add', 'teller', '--post', 'late,again']);
+  await ws.run(['post', 'late', 'before', '--as', 'teller']);
+
+  const away = (channel: string) => ws.run(['join', channel, '--as', file], { cwd: ws.folder });
+  expect(await away('late')).toMatchObject({ code: 1, stdout: expect.stringContaining('It is not a member') });
+  expect(await away('chat')).toMatchObject({ code: 0 });
+  for (const line of ['agent add fay --join late', 'join again --as gil']) {
+    expect(await ws.run(line.split(' '))).toMatchObject({ code: 0, stdout: expect.stringContaining('(durable)') });
+  }
+  for (const channel of ['late', 'again']) await ws.run(['post', channel, `on ${channel}`, '--as', 'teller']);
   await ws.run(['up', '--detach']);
-  await ws.run(['inbox', '--confirm', '--as', 'fay']);
-  expect((await ws.run(['members', 'late', '--json'])).stdout).toContain('local.fay');
+  const inbox = async (name: string) => (await ws.run(['inbox', '--confirm', '--as', name, '--wait', '1m'])).stdout;
+  expect((await inbox('fay')).match(/(?<=teller: ).*/g)).toEqual(['on late']);
+  expect((await inbox('gil')).match(/(?<=teller: ).*/g)).toEqual(['on again']);
 });

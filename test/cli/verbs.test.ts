@@ -54,13 +54,13 @@ async function bobListens(channel: string): Promise<void> {
 }
 
 describe('commands without a daemon', () => {
-  it('without a daemon, cotal join reports a non-durable join, cotal post a queued post, and cotal pending an unknown count', async () => {
+  it('without a daemon, cotal join reports a durable join, cotal post a queued post, and cotal pending an unknown count', async () => {
     const joined = await ran(0, 'join', 'team.cold', '--as', 'bob');
     expect(joined.last()).toMatchObject({
       channel: 'team.cold',
       member: 'local.bob',
-      state: 'live',
-      reason: expect.stringContaining('no delivery daemon answers'),
+      state: 'durable',
+      generation: 1,
     });
     expect(joined.stderr).toContain('its lease is missing');
     const posted = await ran(0, 'post', 'team.cold', 'too early', '--as', 'alice');
@@ -78,10 +78,9 @@ describe('commands without a daemon', () => {
     expect(set.last()).toMatchObject({ channel: 'team.later', class: 'live', seen: false });
   });
 
-  it('a join made without a daemon becomes durable at the agent’s next cotal inbox once a daemon runs', async () => {
+  it('a daemon knows a join that was made in its absence, and ends it at a leave', async () => {
     await ran(0, 'join', 'team.lazy', '--as', 'carol');
     await serve();
-    expect(await read('--as', 'carol')).toEqual([]);
     expect((await ran(0, 'members', 'team.lazy')).last()).toMatchObject({ durable: ['local.carol'], live: [] });
     await ran(0, 'leave', 'team.lazy', '--as', 'carol');
     // It was left: nothing joins it again.

@@ -13,7 +13,7 @@ import { channelList, nonEmpty, patterns } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
 import { warnOfReaders } from './direct-readers.ts';
-import { joinChannel, textOf } from './join.ts';
+import { isUnfinished, joinChannel, textOf } from './join.ts';
 
 interface Options {
   readonly read?: readonly string[];
@@ -50,7 +50,7 @@ export const define: Define = (command, frame) => {
         );
         if (isEverybody(name)) out.remark(everybodyWarning(name));
         await warnOfReaders(out, workspace, { principal, read, direct: direct === true });
-        return 0;
+        return joined?.some((standing) => isUnfinished(standing, false)) ? 1 : 0;
       }),
     );
   command.addHelpText('after', PATTERNS);

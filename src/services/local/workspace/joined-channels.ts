@@ -20,8 +20,8 @@ const joinedSchema = z.object({
 export const exportedRoot = (): string => join(cotalHome(), 'exported');
 
 /**
- * The channels that an agent joined from this workspace. The daemon does not know about joins that were made while no
- * daemon was running. `inbox --follow` subscribes to them, and the next `inbox` that finds a daemon makes them durable.
+ * The channels that an agent joined from this workspace. The daemon does not know about the joins of live channels, nor
+ * about those that failed for lack of a daemon. `inbox --follow` subscribes to them, and the next `inbox` that finds a daemon makes them durable.
  *
  *   <root>/.cotal/space.<key>/agents/<owner>.<actor>.<uid>.channels.json
  *
