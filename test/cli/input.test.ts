@@ -90,7 +90,7 @@ describe('input to commands', () => {
     [
       'cotal post with stdin that is not UTF-8',
       "printf 'gr\\374n' | cotal post team.a - --as boss",
-      'stdin is not text in UTF-8',
+      'stdin is not text in UTF-8; to send other bytes, encode them with base64',
     ],
     [
       'cotal agent grant with a --read that has no value',

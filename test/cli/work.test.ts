@@ -167,7 +167,7 @@ it('cotal work --reply parks a post when the command’s output is endless, too 
   expect(outcomes.map(({ outcome, reason }) => `${outcome}: ${reason}`)).toEqual([
     'parked: its output exceeds the 1000000 bytes of a reply',
     'parked: its output exceeds the 1000000 bytes of a reply',
-    'parked: its output is not text in UTF-8',
+    'parked: its output is not text in UTF-8; encode other bytes with base64',
     'parked: its reply would be hop 3 of at most 2',
     'confirmed: undefined',
   ]);
