@@ -17,3 +17,22 @@ it('a text that ends in a line end reaches a command, and comes back to ask, byt
   }
   await worker.ended;
 });
+
+it('a question is parked if its handler’s reply may not be posted, unless it is for another agent', async () => {
+  const { boss, to } = await office();
+  const channel = 'team.mute';
+  await using mute = await mesh().agent('mute', { read: [channel] });
+  await mute.join(channel);
+  for (const [id, from] of Object.entries({ anybody: undefined, named: 'mute', other: to })) {
+    await expect(boss.ask({ channel, id, text: id }, { from, waitMs: 0 })).rejects.toMatchObject({
+      code: 'ask.timeout',
+    });
+  }
+  await boss.post({ channel, id: 'note', text: 'note' });
+  const outcomes = {};
+  const onOutcome = ({ id, outcome, reason }) => (outcomes[id] = `${outcome}: ${reason}`);
+  await mute.work(() => 'result', { limit: 4, onOutcome });
+  const parked = 'parked: its reply cannot be posted: local.mute may not post to team.mute';
+  const dropped = 'confirmed: done, but not answered: local.mute may not post to team.mute';
+  expect(outcomes).toEqual({ anybody: parked, named: parked, other: dropped, note: dropped });
+});
