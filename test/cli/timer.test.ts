@@ -32,6 +32,11 @@ it('a timer that cotal timer arm requests without a daemon is listed as waiting,
     deadline: Date.UTC(2200, 0, 31, 11),
     state: 'asked',
   });
+  const expectUnmoved = async () => {
+    const refused = await cotal.run(...ARM, '--at', '2201-01-31T12:00:00Z', '--wait', '0');
+    expect([refused.code, refused.stdout]).toEqual([1, expect.stringMatching(/2200-01-31T11:00.*--generation 2/)]);
+  };
+  await expectUnmoved();
   expect((await cotal.run('timer', 'list', '--json')).last()).toEqual({ timers: 0, waiting: 1 });
   const daemon = await startInProcess(mesh);
   onTestFinished(async () => void (await daemon.stop()));
@@ -48,6 +53,9 @@ it('a timer that cotal timer arm requests without a daemon is listed as waiting,
     deadline: Date.UTC(2200, 0, 31, 11),
   });
   expect(listed.at(-1)).toMatchObject({ waiting: 0 });
+
+  await expectUnmoved();
+  expect(await cotal.run(...ARM, '--at', '2200-01-31T11:00:00Z')).toMatchObject({ code: 0, stderr: '' });
 
   // A request that changes nothing is answered with what is stored.
   const unmoved = await cotal.run(...ARM, '--in', '1h');

@@ -252,6 +252,7 @@ function scheduler(space: string): Permissions {
     publish: [
       timerSubjects(space, 'schedule'),
       ...read(stream.timers),
+      ...read(stream.timerRequests),
       ...[stream.timers, stream.timerRequests].map(streamInfo),
     ],
     subscribe: [],

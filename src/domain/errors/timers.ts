@@ -20,6 +20,11 @@ export const timerErrors = defineErrors({
     template: 'use either --at or --in to say when the timer fires',
     help: 'No timer was set.',
   },
+  'timer.unmoved': {
+    kind: 'refuse',
+    template: '{timerId} already has the time {at}, and only a higher generation moves it',
+    help: 'The timer keeps that time. To move it, give --generation {next}.',
+  },
   'timer.ask': {
     kind: 'refuse',
     template: 'cannot request the timer {timerId}: {reason}',

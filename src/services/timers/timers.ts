@@ -1,5 +1,6 @@
 /** Lets a client request timers, check one, and list them all. */
 import type { NatsConnection } from '@nats-io/nats-core';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import {
   beatSubject,
   readTimer,
@@ -12,6 +13,7 @@ import {
   timerSubjects,
 } from '../../domain/timers/timers.ts';
 import { streams } from '../../domain/wire/subjects.ts';
+import { describeFailure } from '../nats/connection/driver-errors.ts';
 import { GatedBroker, notStored } from '../nats/connection/gated-broker.ts';
 import { publishOne } from '../nats/streams/batch.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
@@ -55,6 +57,18 @@ export class Timers {
     return outcome.kind === 'stored' || outcome.kind === 'duplicate'
       ? { kind: 'asked', seq: outcome.seq }
       : notStored(outcome);
+  }
+
+  /**
+   * The last request for this timer that waits for a daemon.
+   * @throws Plane3Error `timer.ask` if that cannot be read.
+   */
+  async waitingRequest(name: TimerName): Promise<Timer | undefined> {
+    const store = new StreamStore(this.#broker, streams(this.#space).timerRequests);
+    const read = await store.last(timerSubject(this.#space, name, 'schedule'));
+    if (read.kind === 'found') return readTimer(read.message.data);
+    if (read.kind === 'absent') return undefined;
+    throw new Plane3Error('timer.ask', { timerId: name.timerId, reason: describeFailure(read) });
   }
 
   /** Reads in the order in which a timer passes through the streams, so that it is not missed between them. */
