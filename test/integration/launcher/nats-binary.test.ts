@@ -53,9 +53,9 @@ describe('the search for a nats-server', () => {
 
   it('the nats-server search skips a binary on PATH that is too old and takes the next', async () => {
     fakeServer('old', '2.9.25');
-    const path = fakeServer('new', '2.12.0');
+    const path = fakeServer('new', RELEASE);
     const found = await search({ sources: ['path'] }, { PATH: `${join(home, 'old')}:${join(home, 'new')}` });
-    expect(found).toEqual({ path, version: '2.12.0', source: 'path' });
+    expect(found).toEqual({ path, version: RELEASE, source: 'path' });
   });
 
   it('a failed nats-server search names the binary that was too old', async () => {
@@ -126,13 +126,11 @@ describe('the search for a nats-server', () => {
     expect(await search({ releases }, env)).toMatchObject({ version: RELEASE, source: 'home' });
   });
 
-  it('the nats-server search falls back to the newest installed binary when the download fails, and says why', async () => {
-    fakeServer('old', '2.12.0');
+  it('when the download fails, the nats-server search takes an older binary only if COTAL_NATS_SERVER names it', async () => {
     const path = fakeServer('bin', '2.14.3');
-    const lines: string[] = [];
-    const options = { releases: await serveRelease({}), progress: (line: string) => lines.push(line) };
-    expect(await search(options, { PATH: join(home, 'old') })).toEqual({ path, version: '2.14.3', source: 'home' });
-    expect(lines.at(-1)).toContain('SHA256SUMS could not be downloaded: answer 404');
+    const options = { releases: await serveRelease({}) };
+    await expect(search(options)).rejects.toThrow(/2\.14\.3, too old.*SHA256SUMS could not be downloaded: answer 404/);
+    expect(await search(options, { COTAL_NATS_SERVER: path })).toEqual({ path, version: '2.14.3', source: 'env' });
   });
 
   it.each([

@@ -7,8 +7,8 @@
  *   debian   on Debian, the testing suite of the machine's own mirror, without changing the system
  *   release  the official release for this platform, checked against its SHA256SUMS
  *
- * The first binary of the recommended version or later wins. An older supported one is used if the user names it, or if
- * no source has a better one. If nothing is found, the error lists everything that was tried.
+ * The first binary of the recommended version or later wins. An older one may lose acknowledged posts, so it is used only
+ * if the user names it. If nothing is found, the error lists everything that was tried.
  */
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
@@ -68,7 +68,6 @@ type Source = { candidates: string[] } | { fetch: (into: string) => Promise<void
  *   `broker.no-binary` with everything that was tried if no source has a suitable one.
  */
 export async function findNatsServer(options: SearchOptions = {}): Promise<NatsServer> {
-  const need = NATS_SERVER_NEED;
   const env = options.env ?? process.env;
   const progress = options.progress ?? (() => {});
   const bin = join(cotalHome(env), 'bin');
@@ -86,15 +85,13 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
     debian: () => ({ into: join(bin, FETCHED.debian), fetch: (into) => fetchFromDebian({ into, progress }) }),
   };
   const tried: string[] = [];
-  let fallback: NatsServer | undefined;
 
-  /** The binary at this path if it ends the search. Otherwise it may become the fallback, or is added to `tried`. */
+  /** The binary at this path if it ends the search. Otherwise it is added to `tried`. */
   const consider = async (path: string, source: BinarySource): Promise<NatsServer | undefined> => {
     const { version, reason } = await versionOf(path);
-    if (version !== undefined && isAtLeast(version, need)) {
-      if (source === 'env' || isAtLeast(version, NATS_SERVER_RECOMMENDED)) return { path, version, source };
-      if (fallback === undefined || !isAtLeast(fallback.version, version)) fallback = { path, version, source };
-    } else if (source !== 'env')
+    const need = source === 'env' ? NATS_SERVER_NEED : NATS_SERVER_RECOMMENDED;
+    if (version !== undefined && isAtLeast(version, need)) return { path, version, source };
+    if (source !== 'env')
       tried.push(`${source} (${path}: ${version === undefined ? reason : `${version}, too old`})`);
     else if (version === undefined) throw new Plane3Error('broker.binary-unusable', { path, reason });
     else throw new Plane3Error('broker.binary-too-old', { path, version, need });
@@ -119,11 +116,7 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
       tried.push(`${source} (${messageOf(error)})`);
     }
   }
-  if (fallback === undefined) throw new Plane3Error('broker.no-binary', { need, tried: tried.join('; ') });
-  progress(
-    `nats-server ${NATS_SERVER_RECOMMENDED} is not available, using ${fallback.path}; tried: ${tried.join('; ')}`,
-  );
-  return fallback;
+  throw new Plane3Error('broker.no-binary', { need: NATS_SERVER_RECOMMENDED, tried: tried.join('; ') });
 }
 
 /** Asks a binary for its version. `reason` says why there is none. */
