@@ -1,6 +1,7 @@
 /** `cotal work --until-empty` on a running mesh. `until-empty-unknown` has the counts that prove nothing. */
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
+import { blocksOf } from '../support/examples.ts';
 import { jobsOf } from '../support/jobs.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
@@ -44,6 +45,17 @@ it('it waits through a back-off and "not now", and a parked post changes no exit
     '65 parked',
   ]);
   expect(await outcomesOf('clerk2', '')).toEqual([]);
+});
+
+it('the manual’s line for cron parks a job that hangs, and runs the later ones', async () => {
+  const line = blocksOf('docs/workers.md', 'sh').find((block) => block.startsWith('timeout '));
+  const [limit, run] = [/^timeout (\d+)m/, /--timeout (\d+)m/].map((minutes) => Number(minutes.exec(line)?.[1]));
+  expect(3 * run).toBeLessThan(limit);
+  const [boss] = await all('cron', 'bob');
+  await send(boss, 'bob', 'hang', 'later');
+  const handler = `echo '#!/bin/sh\n[ $COTAL_ID = later ] || sleep 600' > handle.sh; chmod +x handle.sh`;
+  const { code, stderr } = await ws.shell(`${handler}; ${line.replace(/--timeout \S+/, '--timeout 1s')}`);
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/is parked.*id hang.*done \(id later/s)]);
 });
 
 it('it does not sit out a pause once nothing is pending', async () => {
@@ -94,10 +106,12 @@ it('it waits for a post that another worker holds, and runs it when that worker 
   await send(boss, 'clerk6', 'quick');
   const second = worker('clerk6', '--until-empty');
   await ws.said(second, 'answered by');
+  await ws.said(second, 'pending posts that it cannot take');
   first.kill('SIGTERM');
   await first.ended;
   finish('held', 'echo by the second');
   expect(await second.ended).toMatchObject({ code: 0 });
+  expect(second.stderr().match(/cannot take/g)).toHaveLength(1);
   expect(await boss.job({ to: 'clerk6', id: 'held' })).toMatchObject({ state: 'answered' });
 });
 

@@ -27,7 +27,7 @@ export interface PoolOptions extends Pick<JobPorts, 'runner' | 'rules' | 'listen
   readonly drain?: AbortSignal | undefined;
   /** When this aborts, the current runs are ended at once. */
   readonly stop?: AbortSignal | undefined;
-  /** If given, the worker ends once no posts are pending. `say` is told if the daemon cannot count them. */
+  /** If given, the worker ends once no posts are pending. `say` is told why it cannot end. */
   readonly untilEmpty?: { say(line: string): void } | undefined;
 }
 
@@ -55,6 +55,7 @@ class Pool {
   readonly #chains = new Chains();
   readonly #streaks = new Streaks();
   readonly #outages: Outages;
+  readonly #counter: ReturnType<typeof queueCounter>;
   readonly #deadline = new AbortController();
   /** The current job of each `worker` actor. Posts are kept here and not in the machines, to hide them from XState inspectors. */
   readonly #jobs = new Map<AnyActorRef, Job>();
@@ -65,6 +66,7 @@ class Pool {
     this.#client = client;
     this.#setting = setting;
     this.#outages = new Outages(client.daemon.ask);
+    this.#counter = queueCounter(client.daemon, setting.untilEmpty?.say);
     const read = client.inbox.openForSlots();
     const listener = { ...setting.listener, outcome: (outcome: WorkOutcome) => void this.#tellOutcome(outcome) };
     const shared = { client, runner, rules, deadline: this.#deadline.signal };
@@ -76,6 +78,7 @@ class Pool {
     const judged = (getsRun: boolean, seq: number): void => {
       this.#dismissal.pulledSeq = seq;
       this.#intake.judged(getsRun);
+      this.#counter.noteBusy();
     };
     this.#jobSetting = { ...shared, listener, outages: this.#outages, judged };
 
@@ -105,13 +108,16 @@ class Pool {
   }
 
   #poolMachine(): typeof workPoolMachine {
-    const count = queueCounter(this.#client.daemon, this.#setting.untilEmpty?.say);
-    const isIdle = (): boolean => [...this.#jobs.keys()].every((worker) => worker.getSnapshot().hasTag('idle'));
+    const areAll = (tag: string): boolean => [...this.#jobs.keys()].every((worker) => worker.getSnapshot().hasTag(tag));
     return workPoolMachine.provide({
       actors: {
         intake: this.#intakeMachine(),
         worker: this.#workerMachine(),
-        countPending: ask(async (_, signal) => (isIdle() ? count(signal) : { type: 'count.other' })),
+        countPending: ask(async (_, signal) => {
+          // A slot that pauses is idle, but not serving.
+          if (!areAll('idle') || !areAll('serving')) this.#counter.noteBusy();
+          return areAll('idle') ? this.#counter.count(signal) : { type: 'count.other' };
+        }),
         endRead: ask(async () => {
           await this.#intake.end();
           return { type: 'read.ended' };
