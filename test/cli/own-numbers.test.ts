@@ -27,7 +27,7 @@ it('a space keeps the lifetime of its lease, and inbox goes by the window of the
   for (const text of 'abcde') await ws.run(['post', 'team', text, '--as', 'ann']);
   const bob = await connectAgent({ url: broker.url, creds: readFileSync(ws.file('space.KEY/agents/local.bob.creds')) });
   await untilHandedOff(bob, 2);
-  const { call, client } = await applicationsOf({ ws }).application('bob');
+  const { call, client } = await applicationsOf({ ws }).application('bob', { confirm: 'shown' });
   const { posts, more, note } = await call('inbox');
   expect([posts.length, more, note], 'showing them confirms them, and frees the window').toEqual([2, true, undefined]);
   await untilConfirmed(bob, 3);

@@ -4,6 +4,7 @@ export const scheduler: Part = {
   publish: [
     ['publishing a request to schedule a timer', () => ['cotal.main.ept.flow.i1.3.pause.schedule']],
     ['reading which timers are scheduled and which have fired', () => [...direct('EPT_main'), byLeader('EPT_main')]],
+    ['reading the timer requests that wait', () => [...direct('EPT_REQ_main'), byLeader('EPT_REQ_main')]],
     ['reading how many timer requests wait', () => [api('STREAM.INFO.EPT_REQ_main'), api('STREAM.INFO.EPT_main')]],
   ],
   subscribe: [],

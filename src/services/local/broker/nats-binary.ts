@@ -91,8 +91,7 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
     const { version, reason } = await versionOf(path);
     const need = source === 'env' ? NATS_SERVER_NEED : NATS_SERVER_RECOMMENDED;
     if (version !== undefined && isAtLeast(version, need)) return { path, version, source };
-    if (source !== 'env')
-      tried.push(`${source} (${path}: ${version === undefined ? reason : `${version}, too old`})`);
+    if (source !== 'env') tried.push(`${source} (${path}: ${version === undefined ? reason : `${version}, too old`})`);
     else if (version === undefined) throw new Plane3Error('broker.binary-unusable', { path, reason });
     else throw new Plane3Error('broker.binary-too-old', { path, version, need });
     return undefined;
