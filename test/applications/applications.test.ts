@@ -13,15 +13,14 @@ const page = readFileSync(new URL('../../docs/workers.md', import.meta.url), 'ut
 const computer = new Computer();
 const { ws, home, shell, succeed } = computer;
 
-function configure(application: Application, hasEntry: boolean): void {
-  const [, printed] = new RegExp(`^\`\`\`${application.language}\n(.*?)^\`\`\``, 'ms').exec(page) ?? [];
+async function configure({ name, language, file, settings }: Application, hasEntry: boolean): Promise<void> {
+  const pattern = language ? `^\`\`\`${language}\n(.*?)^\`\`\`` : `^(${name} mcp add [^\n]*)`;
+  const [, printed] = new RegExp(pattern, 'ms').exec(page) ?? [];
   const entry = printed.replace('/path/to/cotal', COTAL).replace('/path/to/workspace', ws.root);
-  const file = join(home, application.file);
-  mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(
-    file,
-    application.settings({ entry: hasEntry ? entry : undefined, url: computer.model.url, folder: ws.root }),
-  );
+  const path = join(home, file);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, settings({ entry: hasEntry ? entry : undefined, url: computer.model.url }));
+  if (hasEntry && !language) await succeed(entry);
 }
 
 const answersOf = (seen: Seen[]) => seen.at(-1)?.results.map(answerIn);
@@ -43,7 +42,7 @@ describe.each(applications)('$name', (application) => {
   const { name, turn } = application;
 
   it(`${name} on cotal mcp loses no post when its model request fails, and its next run replies and confirms unattended`, async () => {
-    configure(application, true);
+    await configure(application, true);
     await succeed(`cotal post team.plan 'ready?' --as alice --id ${name}; cotal post team.plan 'a note' --as alice`);
     const posts = [{ from: 'local.alice', text: 'ready?' }, { text: 'a note' }];
     const failed = computer.model.play(application, { tool: 'inbox', input: {} }, { status: 429 });
@@ -86,7 +85,7 @@ describe.each(applications)('$name', (application) => {
   });
 
   it(`${name} under cotal work delegates through MCP to a child, which ends with its job`, async () => {
-    configure(application, true);
+    await configure(application, true);
     // In GitHub Actions, Gemini CLI passes on only the variables of the entry, and it expands a `$` in their values.
     const id = `'plan-${name}-$HOME'`;
     await succeed(`cotal post --to bob 'plan it' --as alice --id ${id}`);
@@ -108,12 +107,26 @@ describe.each(applications)('$name', (application) => {
     expect(await succeed('cotal inbox --confirm --as carol')).toBe('no new posts\n');
   });
 
+  it(`${name} lets its model repeat ask, cancel and skip unattended`, async () => {
+    await configure(application, true);
+    const job = { to: 'carol', id: `slow-${name}` };
+    const seen = computer.model.play(
+      application,
+      ...Array(7).fill({ tool: 'ask', input: { ...job, text: 'when?', wait_seconds: 0 } }),
+      { tool: 'cancel', input: job },
+      { tool: 'skip', input: { channel: 'team.plan', up_to: 1 } },
+      { text: 'done' },
+    );
+    expect(await succeed(turn)).toBe('done\n');
+    expect(answersOf(seen).slice(7)).toMatchObject([{ cancelled: true }, { skipped: 0 }]);
+  });
+
   // Only the worker notices that the daemon is gone, so one application is enough for that.
   const killsDaemon = application === applications[0];
   const mishaps = `its first run fails${killsDaemon ? ' and the daemon is killed' : ''}`;
 
   it(`${name} under cotal work answers a waiting question once, although ${mishaps}`, async () => {
-    configure(application, false);
+    await configure(application, false);
     const [line] = new RegExp(`^cotal work .* -- ${name} .*`, 'm').exec(page) ?? [];
     const question = `What is six times seven, ${name}?`;
     const asked = succeed(`cotal ask team.plan '${question}' --as alice`);

@@ -6,11 +6,12 @@ export interface Application extends Wire {
   readonly package: string;
   /** Where its program is below `node_modules`, if not in `.bin`. */
   readonly folder?: string;
-  /** The language of its entry in docs/workers.md. */
-  readonly language: string;
+  /** The language of its entry in docs/workers.md. Without one, a command there adds the entry. */
+  readonly language?: string;
   /** Its file of settings, below the home. */
   readonly file: string;
-  settings(of: { entry: string | undefined; url: string; folder: string }): string;
+  /** @param of `trusted`: a folder that the user has trusted, as a terminal asks to. */
+  settings(of: { entry: string | undefined; url: string; trusted?: string }): string;
   env(url: string): Record<string, string>;
   /** One unattended turn. */
   readonly turn: string;
@@ -23,14 +24,14 @@ export const codex: Application = {
   package: '@openai/codex@0.177.3',
   language: 'toml',
   file: '.codex/config.toml',
-  settings: ({ entry = '', url, folder }) => `
+  settings: ({ entry = '', url, trusted }) => `
 model = "scripted"
 model_provider = "scripted"
 check_for_update_on_startup = false
 analytics.enabled = false
 feedback.enabled = false
 features = { plugins = false, apps = false }
-projects."${folder}".trust_level = "trusted"
+${trusted ? `projects."${trusted}".trust_level = "trusted"` : ''}
 [model_providers.scripted]
 name = "scripted"
 base_url = "${url}/v1"
@@ -76,17 +77,17 @@ export const gemini: Application = {
   package: '@google/gemini-cli@0.72.0',
   language: 'json',
   file: '.gemini/settings.json',
-  settings: ({ entry = '{}' }) =>
+  settings: ({ entry = '{}', trusted }) =>
     JSON.stringify({
+      ...JSON.parse(entry),
       general: { enableAutoUpdate: false, enableAutoUpdateNotification: false, maxAttempts: 1 },
-      model: { name: 'gemini-2.5-flash' },
+      model: { ...JSON.parse(entry).model, name: 'gemini-2.5-flash' },
       privacy: { usageStatisticsEnabled: false },
       telemetry: { enabled: false },
-      security: { auth: { selectedType: 'gemini-api-key' }, folderTrust: { enabled: false } },
-      ...JSON.parse(entry),
+      security: { auth: { selectedType: 'gemini-api-key' }, ...(trusted && { folderTrust: { enabled: false } }) },
     }),
   env: (url) => ({ GEMINI_API_KEY: 'none', GOOGLE_GEMINI_BASE_URL: url, GEMINI_CLI_NO_RELAUNCH: 'true' }),
-  turn: 'gemini -p "Do your posts."',
+  turn: 'gemini --skip-trust -p "Do your posts."',
   read: ({ tools = [], contents }) => {
     const parts = contents.flatMap(({ role, parts }) => (role === 'user' ? parts : []));
     const ours = tools
@@ -112,13 +113,11 @@ export const claude: Application = {
   package: '@anthropic-ai/claude-code@2.1.358',
   // Only its install script would link the program.
   folder: `@anthropic-ai/claude-code-${process.platform}-${process.arch}`,
-  language: 'json',
   file: '.claude.json',
-  settings: ({ entry = '{}', folder }) =>
+  settings: ({ trusted }) =>
     JSON.stringify({
       hasCompletedOnboarding: true,
-      projects: { [folder]: { hasTrustDialogAccepted: true } },
-      ...JSON.parse(entry.replace(/"env": .*/, '').replace('"trust"', '"alwaysLoad"')),
+      projects: trusted && { [trusted]: { hasTrustDialogAccepted: true } },
     }),
   env: (url) => ({
     ANTHROPIC_BASE_URL: url,

@@ -66,7 +66,7 @@ export class Window {
   configure(entry: string | undefined): void {
     const { model, ws } = this.#computer;
     mkdirSync(dirname(this.settings), { recursive: true });
-    writeFileSync(this.settings, this.#application.settings({ entry, url: model.at(this.name).url, folder: ws.root }));
+    writeFileSync(this.settings, this.#application.settings({ entry, url: model.at(this.name).url, trusted: ws.root }));
   }
 
   async #step(seen: Seen): Promise<Step> {

@@ -92,6 +92,8 @@ export function geminiEntry(usual: { as: string; root: string; space: string }):
   const args = ['mcp', '--child', ...place];
   const hooks = [{ hooks: [{ type: 'command', command: HOOK_COMMAND }] }];
   return {
+    // Gemini CLI would end a turn after five equal calls of `ask`, with which a model waits for a reply.
+    model: { disableLoopDetection: true },
     mcpServers: { plane3: { command: COTAL, args, env: { COTAL_JOB: '$COTAL_JOB' }, trust: true } },
     hooks: Object.fromEntries(gemini.events.map((event) => [event, hooks])),
   };
