@@ -113,7 +113,8 @@ it('a rejoin made while the daemon is down takes effect once it is back, even fr
   expect([printed(stdout), stderr]).toEqual([['1', '2'], expect.stringContaining('pulled and returned')]);
 
   const env = clockOffBy(-600_000);
-  await ws.run(['join', 'team.again', '--as', 'cid'], { env });
+  // The broker takes the command's own credential for expired, so the membership cannot be stored at once.
+  expect(await ws.run(['join', 'team.again', '--as', 'cid'], { env })).toMatchObject({ code: 1 });
   await ws.run(['up', '--detach']);
   expect(printed((await ws.run(['inbox', '--confirm', '--as', 'cid'], { env })).stdout)).toEqual(['1', '2']);
   expect(await agent.memberships()).toContainEqual(expect.objectContaining({ channel: 'team.again', state: 'active' }));
