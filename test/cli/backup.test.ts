@@ -119,7 +119,7 @@ it('cotal backup warns when its file is in a git repository and not ignored', as
   expect(readArchive(at('first/store/kept.backup'), () => {})).toMatchObject({ space, version: 2 });
 
   const { stderr } = await shell('cotal backup - | cotal restore - --root ../piped');
-  expect(stderr).toContain('retired, narrowed or rotated since have their old rights again');
+  expect(stderr).toContain('retired or narrowed since have their old rights again');
   expect([existsSync(at('first/-')), existsSync(at('piped/.cotal/auth'))]).toEqual([false, true]);
 });
 
@@ -127,7 +127,7 @@ it('pending posts survive a backup, an interrupted restore, and a second backup 
   timeout: 400_000,
 }, async () => {
   await cotal('first', 'down');
-  await cotal('second', `restore ${FILE}`);
+  await cotal('second', `restore ${FILE} --keep-credentials`);
   const killed = ws.start(['up', '--detach', '--root', at('second')]);
   const state = at('second/.cotal/space.6d61696e/restore.json');
   await until(() => !existsSync(state) || readFileSync(state, 'utf8').includes('INBOX'), killed.stderr, 60_000);
@@ -144,7 +144,7 @@ it('pending posts survive a backup, an interrupted restore, and a second backup 
   await cotal('second', 'backup second.backup');
   expect(statSync(at('second.backup')).mode & 0o777).toBe(0o600);
   await cotal('second', 'down');
-  await cotal('third', 'restore second.backup');
+  await cotal('third', 'restore second.backup --keep-credentials');
 
   const nodes = await startNodes(ws, ['--durability', 'relaxed', '--root', at('third')]);
   await cotal('third', `up --detach --server ${nodes.map(({ url }) => url)} --replicas 3`);

@@ -320,7 +320,7 @@ it('after a restore, a payer that printed nothing is not run again, and a runnin
   await until(() => approver.outcomes.includes('confirmed'), 'it is not approved');
   await succeed('down');
   rmSync(`${ws.root}/.cotal`, { recursive: true });
-  await succeed('restore', file);
+  await succeed('restore', file, '--keep-credentials');
   await up();
   await hasPending(approver, 0);
   expect(approver.runs).toEqual(['refund', 'refund']);

@@ -166,7 +166,7 @@ it('--follow misses and repeats nothing across a restart, nor when a restored st
   await ws.run(['down']);
   for (const { stderr } of followers) await until(() => stderr().includes('waiting for the mesh'), stderr);
   renameSync(join(ws.root, '.cotal'), join(ws.folder, 'lost'));
-  await ws.run(['restore', backup, '--root', ws.root]);
+  await ws.run(['restore', backup, '--keep-credentials', '--root', ws.root]);
   await ws.run(up);
   await post('hit meanwhile');
   await seen('hit last', 'hit lost', 'hit meanwhile');

@@ -129,7 +129,7 @@ it('a restored backup contains large posts and parked posts, also those parked o
   await backUp({ path, root: ws.root, keys, dial, progress: () => {}, timeoutMs: 30_000 });
   await cotal('down');
   rmSync(join(ws.root, '.cotal'), { recursive: true });
-  await cotal(`restore ${path}`);
+  await cotal(`restore ${path} --keep-credentials`);
   await cotal('up --detach');
   expect(await bodies()).toBe(5);
   expect((await parked()).map(({ msg, reason }) => [msg.id, reason])).toEqual(

@@ -111,7 +111,9 @@ it('a backup and its restore, and a lower --history, keep the posts that wait', 
   expect([...(await burst(kim, 'team.f', upTo(90)))]).toEqual([]);
   await cotal(`backup ${ws.folder}/backup`);
   await cotal('down');
-  expect(await ws.shell(`rm -r .cotal; cotal restore ${ws.folder}/backup`)).toMatchObject({ code: 0 });
+  expect(await ws.shell(`rm -r .cotal; cotal restore ${ws.folder}/backup --keep-credentials`)).toMatchObject({
+    code: 0,
+  });
   await cotal(`up --detach --port ${new URL(mesh.url).port}`);
   await receives(lou, upTo(90));
   await cotal('down delivery');

@@ -144,7 +144,7 @@ beforeAll(async () => {
   proxy.cut();
   await ws.run(['down']);
   renameSync(join(ws.root, '.cotal'), join(ws.folder, 'lost'));
-  await ws.run(['restore', backup, '--root', ws.root]);
+  await ws.run(['restore', backup, '--keep-credentials', '--root', ws.root]);
   mesh.url = (await ws.run(['up', '--detach', '--port', 0, '--json', '--history', 500])).json().broker.url;
   for (const name of Object.keys(old)) now[name] = await connect(name, mesh.url);
   kept.after = await story(now, 'new');

@@ -72,7 +72,7 @@ it('after a restore, a running agent follows the backup’s memberships, not the
   const seen = follow(dave);
   await ws.run(['down']);
   rmSync(join(ws.root, '.cotal'), { recursive: true });
-  expect(await ws.run(['restore', backup])).toMatchObject({ code: 0 });
+  expect(await ws.run(['restore', backup, '--keep-credentials'])).toMatchObject({ code: 0 });
   expect(await ws.run(['up', '--detach', '--port', new URL(mesh.url).port])).toMatchObject({ code: 0 });
   await until(() => carol.post({ channel: 'team.again', id: 'again', text: 'again' }), 'carol is not back', 60_000);
   expect(await seen(2)).toEqual(['saved', 'again']);

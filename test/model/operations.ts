@@ -467,7 +467,7 @@ export const operations = {
       model.backup = undefined;
       await mesh.cotal('down');
       rmSync(join(mesh.ws.root, '.cotal'), { recursive: true });
-      await mesh.cotal('restore', backupOf(mesh));
+      await mesh.cotal('restore', backupOf(mesh), '--keep-credentials');
       await up(model, mesh);
     },
   }),

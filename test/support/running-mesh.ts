@@ -60,7 +60,7 @@ export class RunningMesh {
     return { channel, reader, writer };
   }
 
-  /** After `restore`, the mesh is at its old address, or with `isMoved` at another. */
+  /** After `restore`, the mesh is at its old address, or with `isMoved` at another. Open clients stay valid. */
   async backUp() {
     const { ws } = this;
     const file = join(ws.folder, `backup${++this.#backups}`);
@@ -70,7 +70,7 @@ export class RunningMesh {
       await this.station.close();
       await ws.run(['down']);
       renameSync(join(ws.root, '.cotal'), `${file}.lost`);
-      await ws.run(['restore', file, '--root', ws.root]);
+      await ws.run(['restore', file, '--keep-credentials', '--root', ws.root]);
       await beforeUp();
       const port = isMoved ? 0 : new URL(this.url).port;
       const up = await ws.run(['up', '--detach', '--port', port, '--durability', 'relaxed', '--json']);

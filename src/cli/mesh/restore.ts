@@ -5,20 +5,33 @@ import { nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { withBackup } from './backup-file.ts';
 
+type Options = { readonly keepCredentials?: boolean };
+
 const RIGHTS_RETURN = [
-  '! Rights are those of the backup: agents that were retired, narrowed or rotated since have their old rights again.',
-  '  Repeat these commands after "cotal up --detach". Agents that were added since can connect and are not listed:',
+  '! Rights are those of the backup: agents that were retired or narrowed since have their old rights again.',
+  '  Repeat these commands after "cotal up --detach".',
+].join('\n');
+
+const EXPORT_AGAIN = [
+  "! Only this workspace's credentials are valid, because they were signed with a new key. Every other copy is refused.",
+  '  After "cotal up --detach", export each file again with "cotal agent export NAME".',
+].join('\n');
+
+const COPIES_STAY_VALID = [
+  '! Credentials that were revoked since the backup are valid again, so repeat each "cotal agent rotate".',
+  '  Agents that were added since can connect and are not listed:',
   '  "cotal doctor" names those that are connected, and "cotal agent retire NAME" shuts such a one out.',
   '  "cotal agent resign --all" shuts out all of them; every exported file must then be written again.',
 ].join('\n');
 
 export const define: Define = (command, frame) => {
-  command.argument('<file>', 'file that "cotal backup" wrote, or - for stdin', nonEmpty('the file')).action(
-    frame.action(async (call, file: string): Promise<ExitCode> => {
+  command.argument('<file>', 'file that "cotal backup" wrote, or - for stdin', nonEmpty('the file'));
+  command.option('--keep-credentials', 'keep exported credentials valid, even those revoked since the backup').action(
+    frame.action(async (call, file: string, { keepCredentials = false }: Options): Promise<ExitCode> => {
       const { root } = call.workspaceToCreate();
       const { space, startedAt } = await withBackup(call, file, async ({ path, manifest, progress }) => {
         progress('copying the backup into the workspace');
-        await unpack(root, path, manifest);
+        await unpack(root, path, manifest, keepCredentials);
         return manifest;
       });
       call.out.answer(
@@ -26,6 +39,7 @@ export const define: Define = (command, frame) => {
         `✓ restored space ${space} of ${startedAt} in ${root}\n  Start it there with "cotal up --detach", or on a cluster with "cotal up --detach --server URL,URL,URL --replicas 3".`,
       );
       call.out.remark(RIGHTS_RETURN);
+      call.out.remark(keepCredentials ? COPIES_STAY_VALID : EXPORT_AGAIN);
       return 0;
     }),
   );

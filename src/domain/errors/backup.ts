@@ -16,6 +16,11 @@ export const backupErrors = defineErrors({
     template: 'cannot restore space {space}: {place} already has {what}',
     help: 'Nothing was changed. A restore overwrites nothing: use a new workspace (--root), and servers without this space. If only its workspace is lost, "cotal adopt" takes over the space on its servers.',
   },
+  'restore.interrupted': {
+    kind: 'refuse',
+    template: 'the restore of space {space} was interrupted before it had replaced the signing keys',
+    help: 'Nothing was loaded. Repeat your "cotal restore FILE", and then this command.',
+  },
   'restore.failed': {
     kind: 'fatal',
     template: 'cannot load {stream} from the backup, which nats-server {version} made: {reason}',

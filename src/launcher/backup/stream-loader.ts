@@ -29,9 +29,10 @@ export class StreamLoader {
   readonly #progress: ShowProgress;
   #restoring: Restoring;
 
-  /** Undefined if no restore is unfinished. @throws Plane3Error `restore.file` */
+  /** Undefined if no restore is unfinished. @throws Plane3Error `restore.file`, `restore.interrupted` */
   static open(workspace: Workspace, progress: ShowProgress): StreamLoader | undefined {
     const restoring = readRestoring(workspace);
+    if (restoring?.newKey === 'due') throw new Plane3Error('restore.interrupted', { space: workspace.space });
     return restoring && new StreamLoader(workspace, restoring, progress);
   }
 
