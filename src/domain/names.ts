@@ -57,14 +57,11 @@ export function parseChannel(text: string): string {
 /** Accepts a channel or a pattern. Without a wildcard, the error is that of a channel. */
 export const parseChannels = (text: string): string => (/[*>]/.test(text) ? parsePattern(text) : parseChannel(text));
 
-/** Removes the spaces around a typed channel, and its leading `#`. Checks nothing. */
-export const bareChannel = (text = ''): string => text.trim().replace(/^#/, '');
-
 /** A channel as people type it, also with the `#` of chat programs. */
-export const typedChannel = (text: string): string => parseChannel(bareChannel(text));
+export const typedChannel = (text: string): string => parseChannel(text.trim().replace(/^#/, ''));
 
 /** The same for a channel or a pattern. */
-export const typedPattern = (text: string): string => parseChannels(bareChannel(text));
+export const typedPattern = (text: string): string => parseChannels(text.trim().replace(/^#/, ''));
 
 /** The valid spelling that is nearest to a name that was refused with this error, to offer it. */
 export function validSpelling(error: Plane3Error): string | undefined {

@@ -191,7 +191,7 @@ it('a model posts JSON only with data, which mentions nobody', async () => {
   ]);
 });
 
-it('a model that asks again with an id is warned only if the content differs', async () => {
+it('a model that asks again with an id is refused only if the content differs', async () => {
   const [model, clerk] = await team('model', 'clerk');
   const { call } = await application(model.name);
   const noteOf = async (input) => (await call('ask', { id: 'job', wait_seconds: 0, ...input })).note;
@@ -199,7 +199,7 @@ it('a model that asks again with an id is warned only if the content differs', a
     await expect(noteOf(same)).resolves.not.toContain('NOT sent');
   }
   for (const other of [{ text: '[2]', data: true }, { text: '[1]' }]) {
-    expect(await noteOf(other)).toContain('NOT sent: its id was used for the question with the data [1]');
+    await expect(noteOf(other)).rejects.toThrow('was used for a question with other content');
   }
   clerk.serve(echoData);
   expect(await call('ask', { id: 'job' })).toMatchObject({ reply: { text: '[1]' } });

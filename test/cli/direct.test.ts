@@ -305,17 +305,13 @@ it('the number of one’s own direct post links a reply or a question to it, in 
 it('a number on the recipient’s channel yields to an id, and reveals no post of another', async () => {
   const [cleo, dov, edna] = await all('cleo', 'dov', 'edna');
   const auditor = await direct('auditor', { read: ['to.dov'] });
-  const target = (seq: number, agent = cleo) => replyTarget(agent, directChannel(agent.principal), `#${seq}`, 'dov');
-  const unlinked = (seq: number, why: string) => ({
-    replyTo: `#${seq}`,
-    posts: [],
-    warnings: [`this reply is linked to no post: ${why}`],
-  });
+  const target = (seq: number, agent = cleo) =>
+    replyTarget(agent, directChannel(agent.principal), `#${seq}`, { to: 'dov' });
 
   const secret = await edna.post({ to: 'dov', text: 'private' });
   for (const seq of [secret.seq, 1_000_000]) {
-    expect(await target(seq)).toEqual(
-      unlinked(seq, `you can read no post #${seq} in the history of to.cleo or to.dov`),
+    await expect(target(seq)).rejects.toThrow(
+      `cannot reply to #${seq}: you can read no such post in the history of to.cleo or to.dov`,
     );
   }
   expect(await target(secret.seq, auditor)).toMatchObject({ replyTo: secret.id, warnings: [addsTo(secret.seq)] });
@@ -338,7 +334,7 @@ it('a number on the recipient’s channel yields to an id, and reveals no post o
   const filter = 'cotal.main.chat.*.*.to.cleo';
   await withStreams(mesh.ws, mesh.url, (streams) => streams.purge('CHAT_main', { filter }));
   expect(texts(await cleo.history('to.cleo'))).toEqual([]);
-  expect(await target(seq)).toEqual({ replyTo: `#${seq}`, posts: [], warnings: [] });
+  expect(await target(seq)).toMatchObject({ replyTo: `#${seq}`, author: dov.principal, warnings: [] });
   expect(await target(other.seq)).toMatchObject({ replyTo: other.id, addendum: true, warnings: [addsTo(other.seq)] });
 });
 

@@ -104,19 +104,16 @@ it('a wrong argument is still refused with a code', async () => {
   await expect(boss.ask({ to, id: 5 }, { waitMs: 5_000 })).rejects.toBeInstanceOf(Plane3Error);
 });
 
-it('a used id gives the old answer, with a warning only if the content differs', async () => {
+it('a used id gives the old answer only for the same content', async () => {
   const { to, boss, clerk, journal } = await office();
   void clerk.work(({ message }) => `about ${textOf(message)}`);
   const ask = async (more, options?) => textOf(await boss.ask({ to, id: 'trip', ...more }, options));
   const europe = (data) => ({ text: 'Europe', parts: [{ kind: 'data', data }] });
-  for (const same of [europe({ a: 1, b: 2 }), europe({ b: 2, a: 1 }), {}]) expect(await ask(same)).toBe('about Europe');
+  for (const same of [europe({ a: 1, b: 2 }), europe({ b: 2, a: 1 }), { text: 'Europe' }, {}])
+    expect(await ask(same)).toBe('about Europe');
+  for (const other of [{ text: 'Asia' }, europe({ a: 2 })])
+    await expect(ask(other)).rejects.toMatchObject({ code: 'ask.used-id' });
   expect(warningsOf(journal)).toEqual([]);
-  expect(await ask({ text: 'Asia' })).toBe('about Europe');
-  expect(await ask({ text: 'Asia' }, { isNewId: true })).toBe('about Europe');
-  expect(warningsOf(journal)).toEqual([
-    'ask() ignores this content, because id trip was used for other content; the answer is that of the earlier question',
-    'ask() ignores this content, because id trip was used before; the answer is that of the earlier question',
-  ]);
 });
 
 it('a warning is not repeated, also by another client, and many different ones are bounded', async () => {

@@ -216,12 +216,7 @@ it('MCP says that a text with a used id was not sent, waits again by the id alon
   });
   const later = await application('uma');
   await expect(later.call('ask', { id })).rejects.toThrow('Give "to" or "channel" with the id');
-  const other = await later.call('ask', { to: 'tom', text: 'may I delete it?', id });
-  expect(Object.entries(other)[0]).toEqual([
-    'note',
-    expect.stringMatching(/^This text was NOT sent.*"may I read it\?"/),
-  ]);
-  expect(other.reply.text).toBe('yes');
+  await expect(later.call('ask', { to: 'tom', text: 'may I delete it?', id })).rejects.toThrow('with other content');
   expect(await later.call('ask', { to: 'tom', id })).not.toHaveProperty('note');
 });
 
@@ -243,13 +238,13 @@ it('MCP answers with the id at its deadline while the daemon hangs, and that id 
   );
 });
 
-it('MCP says that a text was not sent also when only the wait by its id finds that out', async () => {
+it('MCP refuses a text with a used id also when only the wait by that id finds it out', async () => {
   const [eli, flo] = await all('eli', 'flo');
   await Promise.all([eli.ask({ to: 'flo', text: 'may I read it?', id: 'q' }), answer(flo, 'yes')]);
   const withAgent = vi.fn((work) => work(eli)).mockRejectedValueOnce(new Error('the mesh is away'));
   const [questions, { signal }] = [new McpAsk(withAgent), new AbortController()];
   await failure(questions.ask({ to: 'flo', text: 'may I delete it?', id: 'q', wait_seconds: 40 }, signal));
-  expect((await questions.ask({ id: 'q', wait_seconds: 40 }, signal)).note).toMatch(/^This text was NOT sent/);
+  await expect(questions.ask({ id: 'q', wait_seconds: 40 }, signal)).rejects.toMatchObject({ code: 'ask.used-id' });
   expect(await questions.ask({ id: 'q', wait_seconds: 40 }, signal)).not.toHaveProperty('note');
 });
 

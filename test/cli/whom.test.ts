@@ -244,15 +244,14 @@ it('MCP replies alike to a post from its inbox and to one from the history, on a
   }
 });
 
-it('a reply to an id of two authors is stored with a warning, and the number of a post tells them apart', async () => {
+it('the number of a post tells two authors with one id apart', async () => {
   const channel = 'team.twice';
   const [one, two] = [await mesh.member('one', channel), await mesh.member('two', channel), await mesh.add('three')];
   await one.post({ channel, text: 'first', id: 'same' });
   const { seq } = await two.post({ channel, text: 'second', id: 'same' });
   const reply = (text, target) => cotal('post', channel, text, '--reply-to', target, '--as', 'three');
-  expect((await reply('either', 'same')).stderr).toContain('2 agents have a post with the id same');
   expect((await reply('yours', `#${seq}`)).stderr).toBe('');
-  await Promise.all([untilConfirmed(one, 3), untilConfirmed(two, 3)]);
+  await Promise.all([untilConfirmed(one, 2), untilConfirmed(two, 2)]);
   const addressed = async (agent) => (await agent.addressed()).items.map(({ msg }) => textOf(msg));
   expect([await addressed(one), await addressed(two)]).toEqual([[], ['yours']]);
 });

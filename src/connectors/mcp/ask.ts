@@ -1,7 +1,7 @@
 /** The tool `ask`. It hears the reply itself, so the agent need not be a member of the channel. */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
-import { type Agent, dataOf, type Message, Plane3Error, type Posted, textOf } from '../../client/client.ts';
+import { type Agent, type Message, Plane3Error, type Posted } from '../../client/client.ts';
 import { jobText } from '../../domain/client/job.ts';
 import { type TextOrData, textOrData } from '../../domain/client/json-text.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
@@ -11,9 +11,10 @@ import { postWarnings } from '../warnings/post-warnings.ts';
 import { jobFields, shownJob } from './cancel.ts';
 import type { ChildQuestions } from './child-questions.ts';
 import { CrossedPosts } from './crossed-posts.ts';
+import { destination, destinationOf } from './destination.ts';
 import { waitingAdvice } from './instructions.ts';
 import { parameters, WRITES, within } from './parameters.ts';
-import { dataFlag, destination, destinationOf } from './post.ts';
+import { dataFlag } from './post.ts';
 import { type Session, sentJob } from './session.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
 import type { ShownReplies } from './shown-replies.ts';
@@ -66,7 +67,6 @@ interface Memory {
 const CALL_MS = 50_000;
 /** Questions of which the id is enough. */
 const REMEMBERED = 100;
-const QUOTED_CHARS = 300;
 
 interface McpAskOptions {
   readonly callMs?: number;
@@ -132,7 +132,9 @@ export class McpAsk {
         return true;
       };
       const onAsked = (posted: Posted, earlier?: Message): void => {
-        const hasThisText = keepChildId(posted.id) || !posted.duplicate;
+        // The library has compared this content with the earlier question, unless it is that of a child.
+        const isCompared = earlier !== undefined && children === undefined && content.text !== '';
+        const hasThisText = keepChildId(posted.id) || !posted.duplicate || isCompared;
         isAsked = true;
         const of = 'to' in where ? where.to : from;
         if (this.#session && of) {
@@ -140,7 +142,7 @@ export class McpAsk {
           const crossing = this.#crossed.next(agent, { id, of, isDirect: 'to' in where }, unheard);
           crossing.then(() => endEarly({ outcome: 'waiting', note: crossedNote(of) })).catch(() => {});
         }
-        memory.content = hasThisText ? content : earlier ? contentOf(earlier) : remembered;
+        memory.content = hasThisText ? content : remembered;
         memory.input = input;
         if (posted.duplicate) unsent = unsentNote(content, memory.content);
         else
@@ -175,6 +177,8 @@ export class McpAsk {
         if (children && !isAsked && !keepChildId(reply.replyTo ?? id)) unsent = unsentNote(content, remembered);
         return { outcome: 'answered', reply: await show(reply, 2 / 3, true) };
       } catch (error) {
+        if (error instanceof Plane3Error && error.is('ask.used-id') && memory.content === content)
+          memory.content = undefined;
         if (!(error instanceof Plane3Error && (error.is('ask.timeout') || error.is('ask.unanswered')))) throw error;
         await warned;
         if (error.is('ask.unanswered')) {
@@ -243,20 +247,8 @@ function refuseUnused({ from, context_id: contextId }: Input, asked: Input): voi
   }
 }
 
-/** The text of a question, or its data if it has no text. */
-function contentOf(question: Message): TextOrData {
-  const [text, data] = [textOf(question), dataOf(question)];
-  return text === '' && data !== undefined ? { data } : { text };
-}
-
-const quotedStart = (content: TextOrData): string =>
-  'data' in content
-    ? `with the data ${JSON.stringify(content.data).slice(0, QUOTED_CHARS)}`
-    : JSON.stringify(content.text.slice(0, QUOTED_CHARS));
-
-/** What a call is told whose id was used before. Nothing if it only waits again. */
+/** What a call is told whose id was used for a child, or for a question that cannot be read. Nothing if it only waits again. */
 function unsentNote(content: TextOrData, earlier: TextOrData | undefined): string {
   if (content.text === '' || JSON.stringify(content) === JSON.stringify(earlier)) return '';
-  const what = earlier === undefined ? 'an earlier question' : `the question ${quotedStart(earlier)}`;
-  return `This text was NOT sent: its id was used for ${what}, and this result is about that one. Ask without an id to send it.`;
+  return 'This text was NOT sent: its id was used for an earlier question, and this result is about that one. Ask without an id to send it.';
 }

@@ -44,7 +44,6 @@ import {
   repeatOf,
   takeWanted,
 } from './keeper.ts';
-import { isShownAs } from './shown.ts';
 
 /** How much longer than its wait a take may last. After that, its connection is not coming back. */
 const OVERDUE_MS = 8_000;
@@ -287,9 +286,7 @@ export class ConfirmExplicit implements Keeper {
 
   /** The one unconfirmed post with this receipt or id, or else the last such post that has ended. */
   #named(name: string): HeldPost {
-    const named = [...this.#posts.values()].filter(
-      ({ item }) => item.receipt === name || isShownAs(item.page.id, name),
-    );
+    const named = [...this.#posts.values()].filter(({ item }) => item.receipt === name || item.page.id === name);
     const shown = named.filter(({ state }) => state === 'shown' || state === 'repeating');
     const post = shown[0] ?? named.findLast((each) => !isOpen(each));
     if (post !== undefined && shown.length <= 1) return post;

@@ -4,6 +4,7 @@
  * as a number, which their model cannot correct. Whatever a model is offered then must work.
  */
 import { z } from 'zod';
+import { withExactId } from './spelled-ids.ts';
 
 /** Gemini CLI adds this to every tool, for its own scheduler, and passes it on. */
 const ADDED = ['wait_for_previous'];
@@ -76,7 +77,7 @@ export function parameters<Shape extends z.ZodRawShape>(
     return (CONVERSIONS[String(type)] ?? fromJson)(special[name] ? special[name](sent) : sent);
   };
   return z.preprocess((given) => {
-    const converted = Object.entries(given ?? {}).map(([name, sent]) => [name, convert(name, sent)]);
+    const converted = Object.entries(given ?? {}).map(([name, sent]) => [name, convert(name, withExactId(name, sent))]);
     return Object.fromEntries(converted.filter(([, value]) => value !== undefined));
   }, schema);
 }

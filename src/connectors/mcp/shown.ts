@@ -1,9 +1,11 @@
 /** Posts as a model sees them, in answers of a size that applications do not cut. */
+import { hash } from 'node:crypto';
 import { z } from 'zod';
 import type { Agent, Message, Part } from '../../client/client.ts';
 import { namesFor } from '../../domain/client/addressed.ts';
 import { isDirectChannelOf, markOf } from '../../domain/client/direct.ts';
 import { mentionName } from '../../domain/names.ts';
+import { withSpelledId } from './spelled-ids.ts';
 
 const ANSWER_BYTES = 8_000;
 /** Bytes of JSON for the items of an answer. The rest is for what surrounds them. */
@@ -32,29 +34,24 @@ export type Shown = z.infer<typeof shownSchema>;
 const partText = (part: Part): string =>
   part.kind === 'text' ? part.text : JSON.stringify(part.kind === 'data' ? part.data : part);
 
+/** A longer id is cut, and ends in a digest of the whole, so that two ids are never shown as one. */
+export const shownId = (id: string): string =>
+  id.length <= LONGEST_ID ? id : `${id.slice(0, LONGEST_ID - 17)}~${hash('sha256', JSON.stringify(id)).slice(0, 16)}`;
+
 export const shownTo = ({ member }: Agent, message: Message, seq: number | null): Shown => ({
-  id: message.id.slice(0, LONGEST_ID),
+  id: shownId(message.id),
   seq,
   channel: message.channel,
   from: message.from.id,
   at: new Date(message.ts).toJSON(),
   text: message.parts.map(partText).join('\n'),
   mentions_you: namesFor(message).includes(mentionName(member.actor)),
-  ...(message.replyTo && { reply_to: message.replyTo.slice(0, LONGEST_ID) }),
-  ...(message.contextId && { context_id: message.contextId.slice(0, LONGEST_ID) }),
+  ...(message.replyTo && { reply_to: shownId(message.replyTo) }),
+  ...(message.contextId && { context_id: shownId(message.contextId) }),
   ...(isDirectChannelOf(message.channel, member.actor) && markOf(message) && { direct: true }),
 });
 
-/** Whether `name` is this id, either exactly or as the transport shows it, with U+FFFD for an unpaired surrogate. */
-export const isShownAs = (id: string, name: string): boolean => id === name || id.toWellFormed() === name;
-
-/**
- * Quotes an id for an error, as the transport shows it. `JSON.stringify` alone writes an unpaired surrogate as a `\u`
- * escape, which a model would copy as plain text.
- */
-export const quotedId = (id: string): string => JSON.stringify(id.toWellFormed());
-
-const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
+const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value, withSpelledId)) + 1;
 
 export const fitsAnswer = (answer: object): boolean => sizeOf(answer) <= ANSWER_BYTES;
 

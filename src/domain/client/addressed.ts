@@ -15,7 +15,7 @@ export const isEverybody = (name: string): boolean => mentionName(name) === EVER
 export interface Addressees {
   /** The names in its text. */
   readonly names?: readonly string[];
-  /** The name of the agent whose post it answers. */
+  /** The name of the agent whose post it answers. Of several agents that have used the id in `replyTo`, it is for this one. */
   readonly author?: string;
 }
 

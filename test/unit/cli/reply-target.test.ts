@@ -12,7 +12,7 @@ const agent = {
 };
 
 it.each(['#90000', 'recent'])('a reply to %s is for the author of that recent post', async (typed) => {
-  expect(await replyTarget(agent, 'team.big', typed)).toMatchObject({
+  expect(await replyTarget(agent, 'team.big', typed, {})).toMatchObject({
     replyTo: 'recent',
     author: 'local.ann',
     warnings: [],
@@ -20,6 +20,6 @@ it.each(['#90000', 'recent'])('a reply to %s is for the author of that recent po
 });
 
 it('a reply to a post that was not reached is for nobody, and its sender is told', async () => {
-  const { author, warnings } = await replyTarget(agent, 'team.big', 'older');
+  const { author, warnings } = await replyTarget(agent, 'team.big', 'older', {});
   expect([author, warnings]).toEqual([undefined, [expect.stringContaining('not marked for the author')]]);
 });

@@ -745,6 +745,13 @@ describe('bridging provider plane messages into a space', () => {
     expect([bridged('@bob', 60), bridged('x', 99), bridged('x')]).toEqual(Array(3).fill([60_500, undefined]));
   });
 
+  it('senders with different names have different principals', () => {
+    const idOf = (from: string) => read({ text: 'x', from }).message.from.id;
+    const ids = ['build_bot', 'build-bot', 'build bot', 'a-b_c', 'a_b-c'].map(idOf);
+    expect(new Set(ids).size).toBe(ids.length);
+    expect(ids.slice(0, 2)).toEqual(['hosted.build_bot', expect.stringMatching(/^hosted\.build_bot_[a-z0-9]+$/)]);
+  });
+
   it('the channel names "a b" and "a.b" stay distinct when they are converted to local names', () => {
     expect(segment('general')).toBe('general');
     expect(segment('a b')).not.toBe(segment('a.b'));
