@@ -158,6 +158,18 @@ it('restore and adopt read a backup from a pipe, and name a folder as a folder',
   expect([existsSync(at('c')), readdirSync(at('tmp'))]).toEqual([false, []]);
 });
 
+it('restore and adopt refuse a pipe that is no backup at its first bytes, and wait for those of a slow one', async () => {
+  // The limit on a file's size ends a command that copies the endless input.
+  for (const line of ['yes | cotal restore -', 'cotal restore <(yes)', `cotal adopt <(yes) --server ${mesh.url}`]) {
+    const { stderr } = await bash(`ulimit -f 20000; ${line} --root c`);
+    expect(stderr, line).toContain('it was not written by "cotal backup"');
+  }
+  expect([existsSync(at('c')), readdirSync(at('tmp'))]).toEqual([false, []]);
+  await bash('cotal backup saved');
+  const slowly = '{ head -c 3 saved; until [ -s tmp/*/backup ]; do sleep 0.1; done; tail -c +4 saved; }';
+  expect(await bash(`${slowly} | cotal restore - --root a`)).toMatchObject({ code: 0 });
+});
+
 it('up and adopt refuse <(…) as a TLS file before they start anything', async () => {
   selfSigned(folder);
   await bash('cotal backup saved');

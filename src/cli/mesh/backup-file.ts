@@ -5,7 +5,7 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { sizeText } from '../../domain/sizes.ts';
-import { type Manifest, readArchive } from '../../launcher/backup/archive.ts';
+import { backupChunks, type Manifest, readArchive } from '../../launcher/backup/archive.ts';
 import { withScratch } from '../../services/local/keys/scratch.ts';
 import { kindOf } from '../../services/local/workspace/file-kind.ts';
 import { SECRET_FILE } from '../../services/local/workspace/files.ts';
@@ -34,7 +34,7 @@ export function withBackup<T>(
       const copy = createWriteStream(path, { mode: SECRET_FILE });
       // Not before the first bytes: the program that sends them may be asking for a passphrase.
       copy.on('drain', () => bar.say(`${sizeText(copy.bytesWritten)} read from ${name}`));
-      await pipeline(source, copy);
+      await pipeline(backupChunks(source, name), copy);
       return open(path, name);
     }).finally(bar.stop);
   if (file === STANDARD_STREAM) {

@@ -105,8 +105,20 @@ export function* chunksOf(
 }
 
 const bytesOf = (path: string, from: number, to: number): Buffer => Buffer.concat([...chunksOf(path, from, to)]);
+const mayBeginBackup = (head: Buffer): boolean => FIRST_LINE.indexOf(head) === 0;
 const beginsAsBackup = (path: string): boolean =>
-  statSync(path).isFile() && FIRST_LINE.indexOf(bytesOf(path, 0, FIRST_LINE.length)) === 0;
+  statSync(path).isFile() && mayBeginBackup(bytesOf(path, 0, FIRST_LINE.length));
+const NO_BACKUP = 'it was not written by "cotal backup"';
+
+/** Passes the chunks of a pipe on, unless its first bytes are not those of a backup. @throws Plane3Error `restore.file` */
+export async function* backupChunks(source: AsyncIterable<Buffer>, name: string): AsyncGenerator<Buffer> {
+  let head = Buffer.alloc(0);
+  for await (const chunk of source) {
+    head = Buffer.concat([head, chunk.subarray(0, FIRST_LINE.length - head.length)]);
+    if (!mayBeginBackup(head)) throw new Plane3Error('restore.file', { path: name, reason: NO_BACKUP });
+    yield chunk;
+  }
+}
 
 /** Is told a step, and which fraction of the whole is done. */
 export type ShowProgress = (step: string, done: number) => void;
@@ -115,7 +127,7 @@ export type ShowProgress = (step: string, done: number) => void;
 export function readArchive(path: string, progress: ShowProgress, name = path): Manifest {
   try {
     if (!existsSync(path)) throw new Error('there is no such file');
-    if (!beginsAsBackup(path)) throw new Error('it was not written by "cotal backup"');
+    if (!beginsAsBackup(path)) throw new Error(NO_BACKUP);
     const end = Math.max(0, statSync(path).size - HASH_BYTES);
     const hash = createHash('sha256');
     for (const chunk of chunksOf(path, 0, end, (at) => progress('checking the backup', at / end))) hash.update(chunk);
