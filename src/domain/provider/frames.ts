@@ -3,6 +3,7 @@
  * `null` is accepted only for `resume_cursor` and `load`, and ids and names have at most 128 bytes.
  */
 import { z } from 'zod';
+import { shallow } from './json.ts';
 import { name } from './names.ts';
 
 /** Most agents in an inventory. */
@@ -13,7 +14,7 @@ const whole = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
 const count = z.number().int().min(0).max(1_000_000);
 const gauge = z.number().min(0).max(1_000_000_000);
 const version = z.union([name, z.literal('')]);
-const json = z.record(z.string(), z.unknown());
+const json = shallow(z.record(z.string(), z.unknown()));
 
 const base = { v: z.literal(1), id: name.optional() };
 const provider = z.strictObject({ name, instance_id: name });
@@ -106,8 +107,8 @@ const actionResult = z
     ...base,
     type: z.literal('action.result'),
     invocation_id: name,
-    output: z.unknown().optional(),
-    error: z.unknown().optional(),
+    output: shallow(z.unknown()).optional(),
+    error: shallow(z.unknown()).optional(),
   })
   .refine((frame) => 'output' in frame !== 'error' in frame, 'must have exactly one of output and error');
 

@@ -1,6 +1,7 @@
 /** HTTP handlers for agents. */
 
 import { z } from 'zod';
+import { shallow } from '../../domain/provider/json.ts';
 import { name } from '../../domain/provider/names.ts';
 import { dialectOfRelease, releasesTwice } from '../dialect/dialect.ts';
 import { viewsOf } from '../dialect/views.ts';
@@ -15,25 +16,16 @@ const METADATA_BYTES = 16 * 1024;
 const small = <T extends z.ZodType>(schema: T): T =>
   schema.refine((value) => JSON.stringify(value).length <= METADATA_BYTES, `must be at most ${METADATA_BYTES} bytes`);
 const object = z.record(z.string(), z.unknown());
-const metadata = small(object);
+const metadata = small(shallow(object));
 const persona = small(z.string());
-
-/** SQLite cannot change JSON that is nested more than 1,000 deep, and strict parsers refuse more than 128. */
-const PROFILE_DEPTH = 100;
-const isWithin = (depth: number, value: unknown): boolean =>
-  typeof value !== 'object' ||
-  value === null ||
-  (depth > 0 && Object.values(value).every((inner) => isWithin(depth - 1, inner)));
-const shallow = <T extends z.ZodType>(schema: T): T =>
-  schema.refine((value) => isWithin(PROFILE_DEPTH, value), `must be nested at most ${PROFILE_DEPTH} deep`);
 
 const creation = z.strictObject({
   name,
   type: name.default('agent'),
   metadata: metadata.optional(),
   persona: persona.optional(),
-  skills: shallow(small(z.array(object))).optional(),
-  capabilities: shallow(metadata).optional(),
+  skills: small(shallow(z.array(object))).optional(),
+  capabilities: metadata.optional(),
   auto_join_general: z.boolean().optional(),
 });
 const change = z.strictObject({

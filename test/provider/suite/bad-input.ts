@@ -88,6 +88,36 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await unchanged(before);
     });
 
+    it('the hosted server refuses JSON that is nested more than 100 deep, names that limit, and changes nothing', async () => {
+      const { peer, before } = await ready();
+      const limit = expect.stringContaining('must be nested at most 100 deep');
+      for (const depth of [101, 10_000]) {
+        const nested = `${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`;
+        for (const [method, path, body] of [
+          ['POST', '/v1/agents', `{"name":"Eve","metadata":${nested}}`],
+          ['POST', '/v1/agents', `{"name":"Eve","capabilities":${nested}}`],
+          ['POST', '/v1/agents', `{"name":"Eve","skills":[${nested}]}`],
+          ['PATCH', '/v1/agents/Ann', `{"metadata":${nested}}`],
+        ] as const) {
+          const headers = { authorization: `Bearer ${site.key}` };
+          const answer = await fetch(`${stage.url}${path}`, { method, headers, body });
+          expect([answer.status, await answer.json()]).toMatchObject([400, { error: { message: limit } }]);
+        }
+        const capabilities = `"capabilities":[{"name":"run","metadata":${nested}}]`;
+        for (const [type, fields] of [
+          ['node.register', `"name":"n","node_id":"n","max_agents":1,"tags":[],"version":"1",${capabilities}`],
+          ['node.heartbeat', `"active_agents":0,"handlers_live":0,${capabilities}`],
+          ['action.result', `"invocation_id":"i","output":${nested}`],
+        ]) {
+          const id = `${type} ${depth}`;
+          peer.raw(`{"v":1,"id":"${id}","type":"${type}",${fields}}`);
+          const answer = await until(() => peer.frames.find((frame) => frame.id === id), id);
+          expect(answer).toMatchObject({ code: 'invalid_message', message: limit });
+        }
+      }
+      await unchanged(before);
+    });
+
     const mistaken = [
       [
         'to remove an agent whose name and id do not match',
