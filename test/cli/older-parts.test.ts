@@ -43,6 +43,7 @@ reuseProcess();
 useDamagedWorkspace();
 
 const SHORT = 'the end of stream DLV_main';
+const SHORT_LOSS = new RegExp(`✗ store.lost .*${SHORT}`);
 const MAIN = '--space main';
 const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../support/kill-in-rebuild.cjs')}`;
 const MOVES_WRITER = 'CONSUMER.(DELETE|RESET)';
@@ -188,6 +189,7 @@ it('with an older DLV and a lost INBOX, the marks still keep finished jobs from 
   expect(BACKLOG.slice(4)).toEqual(expect.arrayContaining(jobs));
   expect(await inbox('bob', 'team')).toEqual(BOBS);
   expect(said).toContain('DLV_main lacks its end');
+  expect((await ws.run(['doctor'])).stdout).toMatch(SHORT_LOSS);
 });
 
 it('with an older DLV and a mended INBOX, no post is lost, and none returns', async () => {
@@ -269,7 +271,7 @@ it('an agent that is added after new posts to an older CHAT does not get those',
   expect((await cotal(`inbox --confirm --as gone --limit 1 --wait 60s ${MAIN}`)).stdout).toContain('for the successor');
 });
 
-it('up only warns of an older DLV if no entry lacks its copy, and does so once', async () => {
+it('up only reports an older DLV as a loss if no entry lacks its copy, and does so once', async () => {
   copyOf('stopped');
   const putBack = keep('DLV_main');
   await up();
@@ -279,6 +281,7 @@ it('up only warns of an older DLV if no entry lacks its copy, and does so once',
   await cotal('down');
   putBack();
   expect(await up()).toContain('DLV_main lacks its end');
+  expect(await ws.run(['doctor'])).toMatchObject({ code: 1, stdout: expect.stringMatching(SHORT_LOSS) });
   rmSync(ws.file('space.KEY/losses.json'), { force: true });
   await expectQuietRestart();
   writeFileSync(ws.file('space.KEY/warned-marks.json'), '');
