@@ -18,6 +18,7 @@ function errorsPage(): string {
 A failed command prints the message and the advice on stderr, and with \`--json\` also one line
 \`{"error": {"code", "message", "help"}}\` on stdout. The libraries throw a \`Plane3Error\` with the same fields; its
 \`facts\` are the values of the names in braces, and have their types after \`error.is(code)\`.
+A message shows only the start and the end of a value with more than 10,000 characters, and the advice leaves it out. \`facts\` has all of it.
 Programs should go by the code. The code \`unexpected\` is an internal error.
 
 - **retry:** the same call may succeed later.

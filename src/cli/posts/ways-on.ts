@@ -2,6 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, type Job, type Message, Plane3Error } from '../../client/client.ts';
 import { jobText, jobTextWithNote } from '../../domain/client/job.ts';
+import { isTooLongToQuote } from '../../domain/excerpt.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { optionWords, word } from '../shared/command-text.ts';
 import type { Call } from '../shared/frame.ts';
@@ -46,6 +47,10 @@ export function printWaysOn({ out, shared: { root, space } }: Call, { to, id, as
   const [named, isDashed] = [word(id), id.startsWith('-')];
   const stateText = showsNotes() ? jobTextWithNote : jobText;
   out.remark(`• ${idText(id)} is ${stateText(job ?? { state: 'unknown', why: 'daemon' }, Date.now())}`);
+  if (isTooLongToQuote(id)) {
+    out.remark('  to wait again, repeat this command; the id is too long to show');
+    return;
+  }
   out.remark(`  to wait again: cotal ask --id${isDashed ? '=' : ' '}${named} ${where}`);
   out.remark(`  to cancel it:  cotal job ${isDashed ? `${where} --cancel -- ${named}` : `${named} ${where} --cancel`}`);
 }

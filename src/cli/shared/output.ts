@@ -7,6 +7,7 @@ import { createWriteStream, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { styleText } from 'node:util';
+import { excerpt } from '../../domain/excerpt.ts';
 import { jsonLine } from '../../domain/json-line.ts';
 import { levelOfLine, recordLine } from '../../services/log/record-line.ts';
 import { Progress } from './progress.ts';
@@ -100,8 +101,9 @@ export class Output {
     if (!this.isQuiet) process.stderr.write(this.remarkText(line, facts));
   }
 
-  /** What `remark` prints. */
-  remarkText(line: string, facts: LineFacts = REMARK): string {
+  /** What `remark` prints. A huge remark is cut, unless it has a command, which the user may paste. */
+  remarkText(whole: string, facts: LineFacts = REMARK): string {
+    const line = whole.includes('cotal ') ? whole : excerpt(whole);
     if (this.#service !== undefined)
       return recordLine(levelOfLine(line), { process: this.#service, ...facts, msg: line });
     const colour: Paint | undefined = line.startsWith('✗') ? 'red' : line.startsWith('!') ? 'yellow' : undefined;

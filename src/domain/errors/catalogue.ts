@@ -5,7 +5,7 @@ import { brokerErrors } from './broker.ts';
 import { cliErrors } from './cli.ts';
 import { clientErrors } from './client.ts';
 import { clusterErrors } from './cluster.ts';
-import { type ErrorEntry, fill, type Placeholders } from './define.ts';
+import { type ErrorEntry, fill, fillAdvice, type Placeholders } from './define.ts';
 import { deliveryErrors } from './delivery.ts';
 import type { FactsOf } from './facts.ts';
 import { inspectorErrors } from './inspector.ts';
@@ -74,7 +74,7 @@ export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
   /** Creates the error with this code, and fills its message in from `facts`. */
   constructor(code: C, facts: ErrorFacts<C>, options?: { cause?: unknown }) {
     const shown = factsWithoutSecrets(facts);
-    super(withoutLogins(fill(errorCatalogue[code].template, shown)), options);
+    super(withoutLogins(fill(errorCatalogue[code].template, shown, withoutLogins)), options);
     this.name = 'Plane3Error';
     this.code = code;
     this.facts = shown;
@@ -89,7 +89,7 @@ export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
   get help(): string {
     const { help } = errorCatalogue[this.code];
     const opensDirect = ADVISES_GRANT.test(help) && COVERS_DIRECT.test(Object(this.facts).channel);
-    return withoutLogins(fill(opensDirect ? DIRECT_HELP : help, this.facts));
+    return withoutLogins(fillAdvice(opensDirect ? DIRECT_HELP : help, this.facts));
   }
 
   /** The exit code of a command that fails with this error. */

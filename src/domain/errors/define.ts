@@ -3,6 +3,8 @@
  * are the facts it needs, and what to do next. Exit codes are derived from it.
  */
 
+import { excerpt, isTooLongToQuote } from '../excerpt.ts';
+
 /** `retry`: the same call may succeed later. `refuse`: the input or the state forbids it. `fatal`: this process ends. */
 export type ErrorKind = 'retry' | 'refuse' | 'fatal';
 
@@ -27,7 +29,17 @@ export type Placeholders<T extends string> = T extends `${string}{${infer Name}}
 /** Preserves the literal types of the templates, so that a missing fact is a type error where the error is thrown. */
 export const defineErrors = <const T extends Record<string, ErrorEntry>>(entries: T): T => entries;
 
-/** Fills a template. An unknown placeholder stays visible, so that the mistake is noticed. */
-export function fill(template: string, facts: Readonly<Record<string, unknown>>): string {
-  return template.replace(/\{(\w+)\}/g, (whole, name: string) => (name in facts ? String(facts[name]) : whole));
+/**
+ * Fills a template, and cuts a huge fact. An unknown placeholder stays visible, so that the mistake is noticed.
+ * @param hide Hides the secrets in a fact before it is cut.
+ */
+export function fill(template: string, facts: Readonly<Record<string, unknown>>, hide = (text: string) => text): string {
+  return template.replace(/\{(\w+)\}/g, (whole, name: string) => (name in facts ? excerpt(hide(String(facts[name]))) : whole));
+}
+
+/** Leaves out each sentence with a huge fact. Advice is pasted into a shell, where a cut fact would mean something else. */
+export function fillAdvice(template: string, facts: Readonly<Record<string, unknown>>): string {
+  const isWhole = (sentence: string): boolean =>
+    Object.entries(facts).every(([name, fact]) => !sentence.includes(`{${name}}`) || !isTooLongToQuote(String(fact)));
+  return fill(template.split(/(?<=\.) /).filter(isWhole).join(' '), facts);
 }
