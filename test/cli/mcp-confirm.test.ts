@@ -135,7 +135,7 @@ it('cotal mcp keeps serving despite out-of-range or null tool arguments, an over
   expect(texts(await call('history', { channel, limit: 1_000, id: '', seq: 0, offset: 0 }))).toContain('later');
   await expect(call('post', { channel, text: 'hi', replyTo: 'p1' })).rejects.toThrow('replyTo');
   await expect(call('post', { channel, text: '"},"id":1,\\'.repeat(1_000_000) })).rejects.toThrow(
-    'the limit is 10485760',
+    'the limit is 4194304',
   );
   const filled = { mention: null, id: '', reply_to: '', context_id: null };
   expect(await call('post', { channel, text: 'hi', ...filled })).toMatchObject({ duplicate: false });

@@ -4,6 +4,7 @@
  * as a number, which their model cannot correct. Whatever a model is offered then must work.
  */
 import { z } from 'zod';
+import { excerpt } from '../../domain/excerpt.ts';
 import { withExactId } from './spelled-ids.ts';
 
 /** Gemini CLI adds this to every tool, for its own scheduler, and passes it on. */
@@ -15,6 +16,9 @@ export const READS = { readOnlyHint: true, openWorldHint: false };
 
 /** A call that works through a backlog answers after this long, because applications give up after a minute. */
 export const WORK_MS = 40_000;
+
+const LONGEST_LIST = 1_000;
+const FAULTS_NAMED = 10;
 
 /** Converts a value that an application has sent. Undefined means not given; what cannot be converted is left to be refused. */
 type Conversion = (value: unknown) => unknown;
@@ -58,7 +62,8 @@ export const asPostName: Conversion = (value) => {
 export const unlessZero: Conversion = (value) => (value === 0 ? undefined : value);
 
 /** Likewise, where the text "0" has no meaning either. */
-export const unlessAnyZero: Conversion = (value) => (String(value).trim() === '0' ? undefined : value);
+export const unlessAnyZero: Conversion = (value) =>
+  typeof value !== 'object' && String(value).trim() === '0' ? undefined : value;
 
 /**
  * Other unknown parameters are refused by name, because they are mostly misspelled.
@@ -76,10 +81,24 @@ export function parameters<Shape extends z.ZodRawShape>(
     const { type } = z.toJSONSchema(field, { io: 'input' });
     return (CONVERSIONS[String(type)] ?? fromJson)(special[name] ? special[name](sent) : sent);
   };
-  return z.preprocess((given) => {
+  return z.preprocess((given, context) => {
     const converted = Object.entries(given ?? {}).map(([name, sent]) => [name, convert(name, withExactId(name, sent))]);
-    return Object.fromEntries(converted.filter(([, value]) => value !== undefined));
+    const input = Object.fromEntries(converted.filter(([, value]) => value !== undefined));
+    // The schema's own refusal would name every wrong item, and quote every unknown name in full.
+    for (const { path, message } of faultsOf(schema, input).slice(0, FAULTS_NAMED)) {
+      context.addIssue({ code: 'custom', path, message: excerpt(message) });
+    }
+    return input;
   }, schema);
+}
+
+/** Checks the length of a list before its items, because each wrong item takes memory. */
+function faultsOf(schema: z.ZodObject, input: Record<string, unknown>): { path: PropertyKey[]; message: string }[] {
+  const long = Object.keys(schema.shape).find(
+    (name) => Array.isArray(input[name]) && input[name].length > LONGEST_LIST,
+  );
+  if (long !== undefined) return [{ path: [long], message: `a list may have at most ${LONGEST_LIST} items` }];
+  return schema.safeParse(input).error?.issues ?? [];
 }
 
 /** Without the bounds of a safe integer, which a model would take for those of the parameter. */

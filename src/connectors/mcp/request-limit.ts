@@ -3,7 +3,8 @@ import { Transform } from 'node:stream';
 import type { RequestId } from '@modelcontextprotocol/server';
 import { readJson } from '../../domain/wire/message.ts';
 
-export const LONGEST_REQUEST = 10 * 1024 * 1024;
+/** Once it is parsed, a request can take 30 times its size in memory. */
+export const LONGEST_REQUEST = 4 * 1024 * 1024;
 const LONGEST_OUTLINE = 4_096;
 const [NEWLINE, QUOTE, BACKSLASH] = [0x0a, 0x22, 0x5c];
 const [OPENERS, CLOSERS] = [Buffer.from('{['), Buffer.from('}]')];

@@ -3,6 +3,7 @@ import { pipeline } from 'node:stream';
 import type { JSONRPCMessage, RequestId } from '@modelcontextprotocol/server';
 import { StdioServerTransport } from '@modelcontextprotocol/server/stdio';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { excerpt } from '../../domain/excerpt.ts';
 import { strictJsonLine } from '../../domain/json-line.ts';
 import { LONGEST_REQUEST, limitedLines } from './request-limit.ts';
 
@@ -56,6 +57,8 @@ export class WatchedStdio extends StdioServerTransport {
 
   /** The SDK's own `send` resolves while the answer may still be in this process's buffer. */
   override async send(message: JSONRPCMessage): Promise<void> {
+    // The SDK's errors quote the request, for example the name of an unknown tool.
+    if ('error' in message) message.error.message = excerpt(message.error.message);
     const error = await new Promise((resolve) => process.stdout.write(strictJsonLine(message), resolve));
     if (!('method' in message)) {
       const isResult = !error && 'result' in message && message.result.isError !== true;

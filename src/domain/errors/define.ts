@@ -33,13 +33,25 @@ export const defineErrors = <const T extends Record<string, ErrorEntry>>(entries
  * Fills a template, and cuts a huge fact. An unknown placeholder stays visible, so that the mistake is noticed.
  * @param hide Hides the secrets in a fact before it is cut.
  */
-export function fill(template: string, facts: Readonly<Record<string, unknown>>, hide = (text: string) => text): string {
-  return template.replace(/\{(\w+)\}/g, (whole, name: string) => (name in facts ? excerpt(hide(String(facts[name]))) : whole));
+export function fill(
+  template: string,
+  facts: Readonly<Record<string, unknown>>,
+  hide = (text: string) => text,
+): string {
+  return template.replace(/\{(\w+)\}/g, (whole, name: string) =>
+    name in facts ? excerpt(hide(String(facts[name]))) : whole,
+  );
 }
 
 /** Leaves out each sentence with a huge fact. Advice is pasted into a shell, where a cut fact would mean something else. */
 export function fillAdvice(template: string, facts: Readonly<Record<string, unknown>>): string {
   const isWhole = (sentence: string): boolean =>
     Object.entries(facts).every(([name, fact]) => !sentence.includes(`{${name}}`) || !isTooLongToQuote(String(fact)));
-  return fill(template.split(/(?<=\.) /).filter(isWhole).join(' '), facts);
+  return fill(
+    template
+      .split(/(?<=\.) /)
+      .filter(isWhole)
+      .join(' '),
+    facts,
+  );
 }
