@@ -1,8 +1,9 @@
 /** A running broker cuts a file of DLV off at a sector of zeros. It then lowers its total, but not its counts by subject. */
 import { closeSync, globSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { streams } from '../../../src/domain/wire/subjects.ts';
+import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts';
 import { Agent } from '../../support/delivery/agent.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
 import { hasMark, owedTo } from '../../support/delivery/store.ts';
@@ -13,12 +14,17 @@ const PATIENCE_MS = 60_000;
 const CACHED_MS = 25_000;
 const POSTS = Array.from({ length: 20 }, (_, n) => `<post ${n}>`.padEnd(600, '.'));
 
-it('a survey has the copies made again that a running broker has cut off', async () => {
+async function surveyed(everyMs) {
   const mesh = await startMesh();
-  const running = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: '1000' });
+  const running = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: `${everyMs}` });
   onTestFinished(() => running.stop().then(() => mesh.dispose()));
   const connection = await mesh.connect('delivery');
   const [sender, bob, carol] = await Promise.all(['sender', 'bob', 'carol'].map((name) => Agent.add(mesh, name)));
+  return { mesh, running, connection, sender, bob, carol };
+}
+
+it('a survey has the copies made again that a running broker has cut off', async () => {
+  const { mesh, running, connection, sender, bob, carol } = await surveyed(1_000);
   const post = async (to, channel, texts) => {
     await to.join(channel);
     let last = 0;
@@ -59,3 +65,38 @@ it('a survey has the copies made again that a running broker has cut off', async
   expect(running.journal.names()).toContain('copies.damaged');
   expect((await owedTo(mesh, connection, carol.member)).entries).toBe(12);
 }, 240_000);
+
+it('false alarms beside a busy member repeat no post', async () => {
+  const { running, sender, bob } = await surveyed(100);
+  // Each count of DLV shows a greater surplus than the one before.
+  let counts = 0;
+  const { subjects } = StreamStore.prototype;
+  const counting = vi.spyOn(StreamStore.prototype, 'subjects').mockImplementation(async function (filter) {
+    const read = await subjects.call(this, filter);
+    return filter.includes('.dlv.') ? { ...read, messages: read.messages - ++counts } : read;
+  });
+  onTestFinished(() => counting.mockRestore());
+  await bob.join('busy');
+  const [sent, got] = [[], []];
+  const post = (text) => {
+    sent.push(text);
+    return sender.post('busy', { text });
+  };
+  const take = async (most) => {
+    for (const { message, text } of await bob.take(most, 500)) {
+      await message.ackAck();
+      got.push(text);
+    }
+  };
+  // Some posts stay pending, so that each alarm finds the member.
+  const isEnough = async () => {
+    for (let n = 0; n < 3; n++) await post(`post ${sent.length}`);
+    await take(2);
+    return counts >= 40 && sent.length >= 90;
+  };
+  await until(isEnough, () => counts, 3 * PATIENCE_MS);
+  await post('last');
+  await until(() => take(100).then(() => got.includes('last')), running.state, PATIENCE_MS);
+  expect(got).toEqual(sent);
+  expect(running.journal.names()).not.toContain('copies.damaged');
+}, 300_000);
