@@ -42,8 +42,8 @@ export class Ignored {
   fields(call: string, given: unknown, used: readonly string[]): void {
     const names = unusedIn(given, used);
     if (names.length === 0) return;
-    const hints = Object.entries(HINTS).flatMap(([name, hint]) => (names.includes(name) ? [`; ${hint}`] : []));
-    this.tell(call, `${listOf('field', names)}${hints.join('')}`);
+    const hint = names.includes('signal') ? '; a signal goes into the options, which are the last argument' : '';
+    this.tell(call, `${listOf('field', names)}${hint}`);
   }
 
   /** Warns of the options that are not in `used`. An instance of a class is not checked, since it may have fields of its own. */
@@ -57,11 +57,6 @@ export class Ignored {
     }
   }
 }
-
-const HINTS = {
-  data: "send it as parts: [{ kind: 'data', data }]",
-  signal: 'a signal goes into the options, which are the last argument',
-};
 
 /**
  * Whether this is a plain object rather than an instance of a class. This also works for objects from another JavaScript realm,

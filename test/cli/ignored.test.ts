@@ -15,11 +15,11 @@ const warningsOf = (journal: TestJournal): string[] =>
     .filter(({ name }) => name === 'client.ignored')
     .map(({ facts }) => `${facts.call} ignores ${facts.what}`);
 
-it('a post with data and a signal in its request is stored, and the warning names both and no value', async () => {
+it('a post with an unknown field and a signal in its request is stored, and the warning names both and no value', async () => {
   const { boss, journal } = await office();
-  await boss.post({ channel, text: 'kept', data: { secret: 1 }, signal, nothing: undefined });
+  await boss.post({ channel, text: 'kept', extra: { secret: 1 }, signal, nothing: undefined });
   expect(warningsOf(journal)).toEqual([
-    `post() ignores the fields "data", "signal"; send it as parts: [{ kind: 'data', data }]; a signal goes into the options, which are the last argument`,
+    `post() ignores the fields "extra", "signal"; a signal goes into the options, which are the last argument`,
   ]);
   expect((await boss.history(channel)).items.at(-1).msg.parts).toEqual([{ kind: 'text', text: 'kept' }]);
 });
@@ -77,7 +77,7 @@ it('so do connectAgent, an open read, its posts, a handler and its NotNowError',
   let runs = 0;
   const handler = () => {
     if (runs++ === 0) throw new NotNowError('later', { retryAfter: 35 });
-    return { text: 'kept', data: 1 };
+    return { text: 'kept', extra: 1 };
   };
   await clerk.work(handler, { limit: 1, backoffMs: 1 });
   expect(warningsOf(journal).map((line) => line.split(';')[0])).toEqual([
@@ -87,7 +87,7 @@ it('so do connectAgent, an open read, its posts, a handler and its NotNowError',
     'park() ignores the option "code"',
     'retryLater() ignores a number in place of its options',
     'NotNowError ignores the option "retryAfter"',
-    `a handler's result ignores the field "data"`,
+    `a handler's result ignores the field "extra"`,
   ]);
   expect(textOf(await boss.ask({ to, id: 'worked' }))).toBe('kept');
 });
@@ -118,7 +118,7 @@ it('a used id gives the old answer only for the same content', async () => {
 
 it('a warning is not repeated, also by another client, and many different ones are bounded', async () => {
   const { boss, clerk, journal } = await office();
-  for (const agent of [boss, boss, clerk]) await agent.post({ channel, text: 'x', data: 1 });
+  for (const agent of [boss, boss, clerk]) await agent.post({ channel, text: 'x', extra: 1 });
   expect(journal.count('client.ignored')).toBe(1);
   for (let n = 0; n < 30; n++) await boss.post({ channel, text: 'x', [`field\n${n}`]: 1 });
   expect(warningsOf(journal).slice(1)).toEqual(

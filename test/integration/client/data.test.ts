@@ -51,19 +51,24 @@ it('data that is no JSON is refused by its name', async () => {
   await expect(boss.post({ channel, data: undefined })).rejects.toThrow('it is empty');
 });
 
-it('data beside text or parts is not sent, even if those are empty', async () => {
-  const { to, boss, clerk, journal } = await office();
-  for (const empty of [{ text: '' }, { parts: [] }, { parts: null }]) {
-    await expect(boss.post({ channel, ...empty, data: 1 })).rejects.toThrow('it is empty');
+it('data beside text or parts is refused, even if those are empty, and parks the job of a handler that returns it', async () => {
+  const { to, boss, clerk } = await office();
+  const refusal = `"data" goes in place of text and parts; to send both, use parts: [{ kind: 'data', data }]`;
+  for (const beside of [{ text: 'go' }, { text: '' }, { parts: [] }, { parts: null }]) {
+    await expect(boss.post({ channel, ...beside, data: 1 })).rejects.toThrow(refusal);
+    await expect(boss.ask({ to, id: 'job', ...beside, data: 1 }, { waitMs: 0 })).rejects.toThrow(refusal);
   }
-  void clerk.work(({ ask }) => ask({ to: 'nobody', text: 'go', data: 1 }).catch(({ message }) => message));
-  const refusal = 'only to, id, text, parts, mentions, contextId; "data" goes in place of text and parts';
-  expect(textOf(await boss.ask({ to, id: 'job', text: 'go' }))).toContain(refusal);
-  expect(textOf(await boss.ask({ to, id: 'job', text: '', data: 1 }))).toContain(refusal);
-  expect(warningsOf(journal).map((line) => line.split(';')[0])).toEqual([
-    'post() the field "data"',
-    'ask() the field "data"',
-  ]);
+  const reasons = [];
+  const both = { text: 'go', data: 1 };
+  void clerk.work(
+    ({ message, ask }) =>
+      message.id === 'both' ? both : ask({ to: 'nobody', ...both }).catch(({ message }) => message),
+    { onOutcome: ({ reason }) => reasons.push(reason) },
+  );
+  await expect(boss.ask({ to, id: 'both', text: 'go' })).rejects.toMatchObject({ facts: { outcome: 'parked' } });
+  const answer = await boss.ask({ to, id: 'job', text: 'go' });
+  expect([reasons[0], textOf(answer)]).toEqual([expect.stringContaining(refusal), expect.stringContaining(refusal)]);
+  await expect(boss.reply(answer, both)).rejects.toThrow(refusal);
 });
 
 it('a result with data beside another field is parked', async () => {
