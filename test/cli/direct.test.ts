@@ -274,13 +274,36 @@ it('MCP asks a channel that it has not joined, and answers a direct post to its 
   await expect(call('post', { text: 'x' })).rejects.toThrow('either channel or to');
 });
 
-it('MCP warns of a follow-up that counts as a reply, but not of a reply to a question that it has not shown', async () => {
-  const [, nils] = await all('mina', 'nils');
+it('a worker runs an addition to a job, but no answer, and the command and MCP refuse a reply to its output or notice', async () => {
+  const [mina, nils] = await all('mina', 'nils');
   const { call } = await application('mina');
-  const [{ id, reply }] = await Promise.all([call('ask', { to: 'nils', text: 'well?' }), answer(nils, 'yes')]);
-  const warnings = async (reply_to: string) => (await call('post', { to: 'nils', text: 'x', reply_to })).warnings;
-  for (const each of [id, reply.id]) expect(await warnings(each)).toEqual([expect.stringContaining('follow-up')]);
-  expect(await warnings((await nils.post({ to: 'mina', text: 'and you?' })).id)).toBeUndefined();
+  const command = (text: string, ...flags) => mesh.ws.run(['post', text, '--to', 'nils', '--as', 'mina', ...flags]);
+  for (const id of ['j1', 'both', 'bad']) await mina.post({ to: 'nils', text: id, id });
+  for (const id of ['theirs', 'both']) await nils.post({ to: 'mina', text: id, id });
+  expect(await command('command', '--reply-to', 'j1', '--id', 'a1')).toMatchObject({ code: 0, stderr: '' });
+  expect(await call('post', { to: 'nils', text: 'MCP', reply_to: 'a1' })).not.toHaveProperty('warnings');
+  for (const replyTo of ['theirs', 'both']) await mina.post({ to: 'nils', text: 'an answer', replyTo });
+  await mina.post({ to: 'nils', text: 'library', replyTo: 'j1' });
+  const runs = [];
+  const handler = ({ message }) => {
+    runs.push(textOf(message));
+    return message.id === 'bad' ? 7 : `did ${textOf(message)}`;
+  };
+  await nils.work(handler, { limit: 8 });
+  expect(runs).toEqual(['j1', 'both', 'bad', 'command', 'MCP', 'library']);
+
+  const { items } = await mina.history('to.mina');
+  const [output, notice] = ['a1', 'bad'].map((id) => items.find(({ msg }) => msg.replyTo === id));
+  expect([textOf(output.msg), notice.msg.direct.outcome]).toEqual(['did command', 'parked']);
+  const advice = /would not run a reply.*Nothing was sent.*ask.*context id/s;
+  for (const post of [output.msg.id, `#${output.seq}`, notice.msg.id]) {
+    expect(await command('docs', '--reply-to', post)).toMatchObject({
+      code: 64,
+      stderr: expect.stringMatching(advice),
+    });
+    await expect(call('post', { to: 'nils', text: 'docs', reply_to: post })).rejects.toThrow(advice);
+  }
+  expect(texts(await nils.history('to.nils'))).not.toContain('docs');
 });
 
 it('the number of one’s own direct post links a reply or a question to it, in the commands and in MCP', async () => {
@@ -292,14 +315,14 @@ it('the number of one’s own direct post links a reply or a question to it, in 
   expect(posted).toMatchObject({ code: 0, stderr: addsTo(seq) });
   expect(JSON.parse(posted.stdout).warnings).toEqual([addsTo(seq)]);
   const { warnings } = await call('post', { to: 'local.bert', text: 'MCP', reply_to: seq });
-  expect(warnings).toEqual([addsTo(seq), expect.stringContaining('follow-up')]);
+  expect(warnings).toEqual([addsTo(seq)]);
 
   const worked = bert.work(({ message }) => `did ${textOf(message)}`, { limit: 4 });
   const asked = await mesh.ws.run(['ask', 'question', ...flags]);
   await worked;
   expect(asked).toMatchObject({ code: 0, stdout: 'did question\n', stderr: addsTo(seq) });
   expect(texts(await bert.thread('to.bert', id))).toEqual(['check it', 'command', 'MCP', 'question']);
-  expect(texts(await alba.history('to.alba'))).toEqual(['did check it', 'did question']);
+  expect(texts(await alba.history('to.alba'))).toEqual(['did check it', 'did command', 'did MCP', 'did question']);
 });
 
 it('a number on the recipient’s channel yields to an id, and reveals no post of another', async () => {
@@ -367,7 +390,7 @@ it('an addendum answers no question of its recipient that has the same id, wheth
   await joel.post({ to: 'ines', text: 'job', id: 'silent' });
   const mine = await ines.post({ to: 'joel', text: 'mine', id: 'silent' });
   await call('inbox', {});
-  expect((await followUp.MCP(mine.seq)).warnings).toEqual([addsTo(mine.seq), expect.stringContaining('without a run')]);
+  expect((await followUp.MCP(mine.seq)).warnings).toEqual([addsTo(mine.seq)]);
   await mesh.ws.run(['ask', 'PS?', '--to', 'joel', '--reply-to', `#${mine.seq}`, '--as', 'ines', '--wait', '1ms']);
   const [, ...addenda] = (await joel.thread('to.joel', 'silent')).items;
   expect(addenda.map(({ msg }) => msg.direct.addendum)).toEqual([true, true]);

@@ -9,6 +9,7 @@ import { logPath } from '../../src/services/local/processes/process-record.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';
+import { applicationsOf } from '../support/mcp.ts';
 import { MemoryJournal } from '../support/memory/journal.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -18,6 +19,7 @@ reuseProcess();
 
 const mesh = new RunningMesh(['--quota', '5']);
 const { ws } = mesh;
+const { application } = applicationsOf(mesh);
 const cotal = async (line: string, code = 0) => {
   const ran = await ws.run(line.split(' '));
   expect(ran.code, ran.stdout + ran.stderr).toBe(code);
@@ -66,6 +68,22 @@ it('a loop that fills the quota of a member takes no post from others, and the l
   await cotal('up --detach');
   expect(await cotal('post team.b second --as quiet')).toContain('at its quota');
   expect((await cotal('inbox --confirm --as away')).match(/\b(x|first|second)$/gm)).toEqual([...'xxxxx', 'first']);
+});
+
+it('a direct post that its recipient misses at the quota fails in the command and in MCP, and so does its repeat', async () => {
+  for (const name of ['full', 'eager']) await cotal(`agent add ${name} --direct`);
+  for (let n = 0; n < 5; n++) await cotal('post --to full fills --as eager');
+  const { call } = await application('eager');
+  const missed = /local\.full does not get the post late\d: .*quota.*new id/s;
+  const bothFail = async () => {
+    expect(await cotal('post --to full late --as eager --id late1', 1)).toMatch(missed);
+    await expect(call('post', { to: 'full', text: 'late', id: 'late2' })).rejects.toThrow(missed);
+  };
+  await bothFail();
+  expect(await cotal('inbox --confirm --as full')).not.toContain('late');
+  await bothFail();
+  for (const _ of ['first', 'repeat']) await cotal('post --to full late --as eager --id new');
+  expect(await cotal('inbox --confirm --as full --wait 1m')).toMatch(/late$/m);
 });
 
 it('a limit that is too small for the members is named with the one that is needed, and no purge is advised', async () => {

@@ -150,13 +150,6 @@ it('inside a run, --reply-to and --context-id take the variables for the ids of 
   await expect(ask('x'.repeat(50_000))).rejects.toMatchObject({ facts: { outcome: 'parked', exitCode: 65 } });
 });
 
-it('the sender of a follow-up that counts as a reply is told how to send one', async () => {
-  await pair('gus');
-  const post = (...more) => ws.run(['post', '--to', 'gus', 'and now?', '--as', 'to_gus', ...more]);
-  expect((await post('--reply-to', 'q1')).stderr).toMatch(/without a run; for a follow-up, use --context-id/);
-  expect((await post('--context-id', 'q1')).stderr).not.toContain('follow-up');
-});
-
 it('a worker that is retired and an asker that is rotated name the cause, at once and when they end', async () => {
   await pair('hal');
   const worker = start('hal', '--reply', 'touch hal; sleep 90');

@@ -4,8 +4,10 @@ import type { Message } from '../../domain/wire/message.ts';
 import type { Abortable } from '../abort.ts';
 import type { Lookups, ThreadRead } from '../lookups.ts';
 
+export type ReceivedLookups = Pick<Lookups, 'pending' | 'newest' | 'history'>;
+
 interface Search extends Abortable {
-  /** The agent's own channel. */
+  /** A direct channel. On that of another agent, the search finds the posts that this agent has sent. */
   readonly channel: string;
   readonly id: string;
   /** The search stops at the first post for which this returns true. Without it, the whole history is read. */
@@ -16,7 +18,7 @@ interface Search extends Abortable {
 const GROWTH = 16;
 
 /** Returns the matching posts, oldest first. A post appears more than once if several reads have found it. */
-export async function findReceived(lookups: Lookups, search: Search): Promise<Message[]> {
+export async function findReceived(lookups: ReceivedLookups, search: Search): Promise<Message[]> {
   const found: ThreadRead['items'] = [];
   for await (const { items } of readsFor(lookups, search)) {
     found.push(...items.filter(({ msg }) => msg.id === search.id && markOf(msg) !== undefined));
@@ -26,7 +28,7 @@ export async function findReceived(lookups: Lookups, search: Search): Promise<Me
 }
 
 /** Reads the pending posts, and then the history backwards in growing steps, so that a recent post is found quickly. */
-async function* readsFor(lookups: Lookups, search: Search): AsyncGenerator<Pick<ThreadRead, 'items'>> {
+async function* readsFor(lookups: ReceivedLookups, search: Search): AsyncGenerator<Pick<ThreadRead, 'items'>> {
   const { channel, id, signal, isEnough } = search;
   yield lookups.pending(channel, { id, after: 0 }, signal);
   let upTo = Number.POSITIVE_INFINITY;
