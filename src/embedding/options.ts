@@ -7,7 +7,7 @@ import { parseServers } from '../domain/servers.ts';
 import type { Inspect } from '../services/bind-effects.ts';
 import { brokerOf } from '../services/local/broker/broker-address.ts';
 import { readSettings, trustOf } from '../services/local/broker/saved-settings.ts';
-import { defaultSpace } from '../services/local/workspace/default-space.ts';
+import { ownSpace } from '../services/local/workspace/default-space.ts';
 import { workspaceRoot } from '../services/local/workspace/workspace.ts';
 import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { openJournal } from '../services/log.ts';
@@ -83,7 +83,7 @@ export function readHostSetting(options: HostOptions): ResolvedHostOptions {
   readManagerNumbers(env);
   if (options.daemon) readNumbers(env);
   const root = workspaceRoot(options.root);
-  const space = options.space === undefined ? defaultSpace(root) : parseSpace(options.space);
+  const space = options.space === undefined ? ownSpace(root) : parseSpace(options.space);
   if (readSettings(root)?.mode === 'open') throw new Plane3Error('mesh.open', { space });
   const journal = guardedJournal(options.journal ?? openJournal({ process: 'manager', level: 'silent' }), space);
   const setting = { ...plainCopy(options), root, space, standby, env, journal };

@@ -6,6 +6,7 @@ import type { UserClaims } from '../domain/auth/claims.ts';
 import { newestKey } from '../domain/auth/revocations.ts';
 import { withDirect } from '../domain/client/direct.ts';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
+import { withHidden } from '../domain/hidden-field.ts';
 import { type ManagerArgs, readManagerRequest } from '../domain/manager/manager-rail.ts';
 import { type Credential, credsText } from '../services/credential.ts';
 import { interruptedAdds } from '../services/keys/interrupted-adds.ts';
@@ -59,7 +60,7 @@ export interface IssuedAgent {
   readonly principal: string;
   /** The uid that distinguishes this agent from earlier and later agents of the same name. */
   readonly lifecycleUid: string;
-  /** The text of the credential, for `connectAgent`. */
+  /** The text of the credential, for `connectAgent`. It is not enumerable, so a log or a spread lacks it. */
   readonly creds: string;
   /** The file that holds the agent's newest credential. */
   readonly credsPath: string;
@@ -119,7 +120,7 @@ export async function addAgent(
   if (!isDeepStrictEqual(grant, wanted)) {
     ({ creds } = await grantAgent(station, { principal, read, post, ...(direct !== grant.direct && { direct }) }));
   }
-  return { principal, lifecycleUid, creds, credsPath };
+  return withHidden('creds', { principal, lifecycleUid, creds, credsPath });
 }
 
 /** @throws the system's error if a credential could not be written there. Call it before anything is changed. */
@@ -165,8 +166,10 @@ async function withNewestKey(
 /**
  * Changes what an agent may read and post to, and returns its new credential. `read` and `post` replace the agent's
  * patterns, while `addRead` and `addPost` add to them. If that takes any right away, the agent's earlier credentials
- * are revoked.
- * @throws Plane3Error `rail.bad-args`, which names the invalid field; `manager.no-keys` if the workspace has no
+ * are revoked. If the agent has unread posts of a channel that it loses, the call waits up to 60 s for a daemon to
+ * withdraw them.
+ * @throws Plane3Error `agent.shut-out` if no daemon has done so: the agent has no valid credential until you repeat the
+ *   call; `rail.bad-args`, which names the invalid field; `manager.no-keys` if the workspace has no
  *   credential of the agent; `agent.unknown` if the agent is not active; `agent.rotating` if a rotation of its key is
  *   unfinished; `agent.replaced` if the workspace's credential was replaced or revoked; `direct.taken`;
  *   `credential.too-large`; `keys.full`; `agent.step`, which names the step that failed.
@@ -213,7 +216,7 @@ export async function rotateAgent(
     });
     await endRotation(station, note, await connected);
     const { lifecycleUid, creds, read } = issued;
-    return { principal, lifecycleUid, creds, credsPath, read, post: issued.post };
+    return withHidden('creds', { principal, lifecycleUid, creds, credsPath, read, post: issued.post });
   });
 }
 
@@ -299,7 +302,7 @@ async function reissue(
   };
   const keys = await currentKeys(station);
   const { member, ...granted } = await changeGrant({ ...request, ports: station.ports, keys, hand });
-  return { principal, lifecycleUid: member.uid, ...granted, creds, credsPath };
+  return withHidden('creds', { principal, lifecycleUid: member.uid, ...granted, creds, credsPath });
 }
 
 /**

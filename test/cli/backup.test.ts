@@ -106,14 +106,15 @@ it('cotal restore refuses a damaged backup or an existing space, and cotal backu
   await expect(connectAgent({ url: urlOf('first'), creds })).rejects.toThrow(/revoked|authorization/i);
 });
 
-it('cotal backup warns when its file is in a git repository and not ignored', async () => {
+it('cotal backup excludes its file from a git repository that does not ignore it', async () => {
   const shell = async (line: string, code = 0): Promise<Ran> => {
     const ran = await ws.shell(line, at('first'));
     expect(ran.code, `${line}: ${ran.stdout}${ran.stderr}`).toBe(code);
     return ran;
   };
   await shell('git init -q . && mkdir store && ln -s store/kept.backup link');
-  expect((await shell('cotal backup link')).stderr).toContain('git would add');
+  expect((await shell('cotal backup link')).stderr).toContain('move it out of the repository');
+  expect((await shell('git add -A && git ls-files && : > .git/info/exclude')).stdout).not.toContain('kept.backup');
   expect((await shell('echo store > .gitignore && cotal backup link')).stderr).toBe('');
   expect(lstatSync(at('first/link')).isSymbolicLink()).toBe(true);
   expect(readArchive(at('first/store/kept.backup'), () => {})).toMatchObject({ space, version: 2 });

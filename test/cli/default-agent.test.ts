@@ -25,12 +25,12 @@ it.each(['team.>', 'team plan', '', ' ', ','])('agent add refuses --join "%s", a
   expect((await ws.run(['agent', 'list'])).stdout).not.toContain('eve');
 });
 
-it('COTAL_AS stands for an --as that is required, but not for an optional one, nor in the runs of a worker', async () => {
+it('COTAL_AS stands for an --as that is required, but not in the runs of a worker', async () => {
   const { code, output } = await mesh.shell(`set -e
     cotal agent add cleo --join news >/dev/null; cotal agent add dan --join news,secrets >/dev/null
     export COTAL_AS=cleo COTAL_SESSION=/nowhere
     cotal post news first >/dev/null; cotal post secrets second --as dan >/dev/null
-    cotal history '>'
+    COTAL_AS= cotal history '>'
     cotal work --as dan --limit 1 -- sh -c 'echo "run: \${COTAL_AS-none} \${COTAL_SESSION-none}"'`);
   expect(code, output).toBe(0);
   expect(output).toMatch(/local\.cleo: first.*local\.dan: second.*run: none none/s);

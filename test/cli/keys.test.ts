@@ -48,8 +48,8 @@ it('a workspace with more revocations than the broker accepts still starts, and 
   expect(await letIn(url, resigned, rotated, credsOf('alice'))).toEqual([false, false, true]);
 
   execFileSync('git', ['init', '--quiet', ws.folder]);
-  expect((await cotal('agent export alice')).stderr).toContain(`git would add ${join(ws.folder, 'alice.creds')}`);
+  expect((await cotal('agent export alice')).stderr).toContain(`${join(ws.folder, 'alice.creds')} holds secret keys`);
   writeFileSync(join(ws.folder, '.gitignore'), '*.creds\n');
-  expect((await cotal('agent export alice')).stderr).not.toContain('git would add');
+  expect((await cotal('agent export alice')).stderr).not.toContain('holds secret keys');
   expect(await letIn(url, readFileSync(join(ws.folder, 'alice.creds'), 'utf8'))).toEqual([true]);
 });

@@ -174,7 +174,7 @@ it('cotal work --reply parks a post when the command’s output is endless, too 
   expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
 });
 
-it('cotal warns inside a run whose space is not the default', async () => {
+it('cotal warns inside a run whose space the workspace lacks', async () => {
   await member('sam');
   const post = 'post team.sam hello --as to_sam';
   const inRun = (space: string) => ({ COTAL_SEQ: '1', COTAL_SPACE: space });

@@ -314,6 +314,7 @@ export const operations = {
   grant: operation({
     weight: 4,
     args: fc.tuple(anyName, fc.constantFrom<Channel[]>(['a', 'b'], ['a'], ['b'])),
+    when: hasDaemon,
     async run(model, mesh, name, read) {
       const agent = model.agents[name];
       // Who may connect after a restore is not modelled.

@@ -95,6 +95,17 @@ describe.each([
     next.cut();
   });
 
+  it('a socket that is just connecting when its token is rotated does not stay open', async () => {
+    const { workspace, node } = site;
+    await site.stage.rotateWhileConnecting({ workspace, node });
+    const end = await site.open().then(
+      (peer) => peer.gone(),
+      (error) => error.message,
+    );
+    // The Worker checks again before it answers the upgrade.
+    expect(end).toEqual(site.stage.kind === 'workerd' ? 'refused: 401' : { code: 4003, reason: 'revoked' });
+  });
+
   it('the waiting posts of a deleted node’s agent are delivered once a provider creates the node again', async (test) => {
     const old = await site.bound({ capabilities: [{ name: CURSOR }, { name: 'release' }] });
     for (const name of ['ann', 'gone']) await site.agent(old, name);

@@ -4,7 +4,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { brokerFromOutside, certificateWarning, checkCredential } from '../../launcher/cluster/handout.ts';
 import { recordFor } from '../../services/local/broker/own-record.ts';
 import { namedServers } from '../../services/local/broker/saved-settings.ts';
-import { gitWarning } from '../../services/local/keys/git.ts';
+import { keepFromGit } from '../../services/local/keys/git.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/workspace/files.ts';
 import { nonEmpty, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -32,7 +32,7 @@ export const define: Define = (command, frame) => {
           const unchecked = await checkCredential({ ...workspace, principal, creds, url: address.url });
           writeAtomic(path, agentFileText(creds, broker), SECRET_FILE, SECRET_FOLDER);
           if (unchecked !== undefined) call.out.remark(`! It is unknown whether the servers accept it: ${unchecked}`);
-          for (const warning of [certificateWarning(workspace, broker.url), isStdout ? undefined : gitWarning(path)]) {
+          for (const warning of [certificateWarning(workspace, broker.url), isStdout ? undefined : keepFromGit(path)]) {
             if (warning !== undefined) call.out.remark(warning);
           }
           if (/\/\/(127\.|localhost:|\[::1\])/.test(broker.url)) {

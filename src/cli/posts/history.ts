@@ -21,6 +21,7 @@ import { integerIn, nonEmpty, postNumber } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { printHistory } from '../shared/history-text.ts';
 import type { Output } from '../shared/output.ts';
+import { ownAgentOf, readAsOwnAgent } from '../shared/own-agent.ts';
 import { Progress } from '../shared/progress.ts';
 import { timeText } from '../shared/table.ts';
 import { followHistory } from './history-follow.ts';
@@ -36,14 +37,14 @@ interface Options extends Omit<HistoryFilters<string>, 'thread'>, HistoryReader 
 const NOTES = `
 It shows the newest ${HISTORY_DEFAULT} posts that match; with --since, --after or --thread,
 all from there on. Times are the broker's, and are typed and shown in your
-zone: 12h, 18:00, 2026-12-30, "2026-12-30 14:00", or ISO. Without --as,
-direct posts are shown only with --direct, or for a pattern that begins
+zone: 12h, 18:00, 2026-12-30, "2026-12-30 14:00", or ISO. The operator
+sees direct posts only with --direct, or for a pattern that begins
 with "to.".`;
 
 export const define: Define = (command, frame) => {
   command
     .argument('[channel]', 'a channel or a pattern', typedPattern, '>')
-    .option('--as <name>', 'the agent that reads; without it, you read as the operator')
+    .option('--as <name>', 'the agent that reads; default: that of COTAL_AS or of the run, or else the operator')
     .addOption(new Option('--direct', 'include the direct posts of all agents').conflicts('as'))
     .option('--search <text>', 'only posts with this text, in any letter case')
     .option('--from <name>', 'only the posts of this agent')
@@ -56,6 +57,8 @@ export const define: Define = (command, frame) => {
     .addOption(new Option('--follow', 'keep running and print new posts').conflicts(['until', 'before']))
     .action(
       frame.action<[channel: string, options: Options]>(async (call, channel, options) => {
+        const own = ownAgentOf(command);
+        if (own !== undefined && options.direct) throw new Plane3Error('history.not-operator', { name: own });
         const { thread: root, ...filters } = options;
         let query = readFilters(filters, Date.now(), '--');
         for (const warning of filterWarnings(filters)) call.out.remark(`! --${warning}`);
@@ -74,7 +77,7 @@ export const define: Define = (command, frame) => {
         const pages = new HistoryPages(channel, query);
         const omitsDirect = as === undefined && !direct && !namesDirectChannels(channel);
         const show = (ask: AskHistory, askTrimmed: AskTrimmed): Promise<void> =>
-          print(call.out, { ask, askTrimmed, channel }, { pages, query, limit, follow, omitsDirect });
+          print(call.out, { ask, askTrimmed, channel }, { pages, query, limit, follow, omitsDirect, own });
         try {
           await (follow
             ? followHistory(call, { reader: options, channel, pages, show })
@@ -87,6 +90,7 @@ export const define: Define = (command, frame) => {
         return 0;
       }),
     );
+  readAsOwnAgent(command);
   command.addHelpText('after', NOTES);
   examples(
     command,
@@ -117,13 +121,15 @@ interface Printing {
   readonly follow: boolean;
   /** Whether `--direct` would include further posts. */
   readonly omitsDirect: boolean;
+  /** The agent that reads although the command line names none. */
+  readonly own: string | undefined;
 }
 
 /** Prints oldest first, so the pages of a read that goes backwards wait for its end. */
 async function print(
   out: Output,
   source: { ask: AskHistory; askTrimmed: AskTrimmed; channel: string },
-  { pages, query, limit, follow, omitsDirect }: Printing,
+  { pages, query, limit, follow, omitsDirect, own }: Printing,
 ): Promise<void> {
   const { ask, askTrimmed, channel } = source;
   const [progress, forwards] = [new Progress(), goesForwards(query)];
@@ -144,7 +150,7 @@ async function print(
   for (const page of waiting.toReversed()) if (!(await printHistory(out, page, { source }))) return;
   if (count === 0) {
     const none = await noPostsNotice(ask, channel);
-    if (!follow) out.text('no posts found');
+    if (!follow) out.text(own === undefined ? 'no posts found' : `no posts found that ${terminalLine(own)} may read`);
     if (!follow || none) out.remark(`• searched ${[searchedText(channel, query), none ?? []].flat().join('; ')}`);
     const phrase = phraseNotice(query.search);
     if (!follow && phrase) out.remark(`• ${phrase}`);

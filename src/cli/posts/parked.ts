@@ -12,6 +12,7 @@ import { type Call, type Define, examples } from '../shared/frame.ts';
 import { contentText } from '../shared/message-text.ts';
 import { withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
+import { ownAgentOf, readAsOwnAgent } from '../shared/own-agent.ts';
 import { excerptOf } from './failure-excerpt.ts';
 import { readOwed } from './pending.ts';
 
@@ -46,7 +47,7 @@ export const define: Define = (command, frame) => {
         const refuse = (reason: string) => new Plane3Error('cli.usage', { reason, command: 'cotal parked' });
         if (retry !== undefined && drop !== undefined) throw refuse('give --retry or --drop, not both');
         const chosen = retry ?? drop;
-        if (chosen === undefined) return list(call, as);
+        if (chosen === undefined) return list(call, as, ownAgentOf(command));
         if (as === undefined) throw refuse('--as says whose posts these are');
         const action = retry === undefined ? 'drop' : 'retry';
         if (chosen.length === 0) throw new Plane3Error('flag.empty', { name: `--${action}` });
@@ -57,6 +58,7 @@ export const define: Define = (command, frame) => {
         return forAgent(call, as, (agent) => unpark(call.out, agent, action, choices));
       }),
     );
+  readAsOwnAgent(command, () => command.args.length === 0 && !command.opts().retry && !command.opts().drop);
   examples(command, 'cotal parked', 'cotal parked bob --retry all', 'cotal parked --as bob --drop 17,18');
 };
 
@@ -67,7 +69,8 @@ async function* parkedOf(agent: Agent): AsyncGenerator<ParkedPost> {
   }
 }
 
-async function list(call: Call, as: string | undefined): Promise<0> {
+/** @param own The same as `as`, if the command line names no agent. */
+async function list(call: Call, as: string | undefined, own: string | undefined): Promise<0> {
   const { out } = call;
   let count = 0;
   let hasOmitted = false;
@@ -82,7 +85,7 @@ async function list(call: Call, as: string | undefined): Promise<0> {
       }
     });
   }
-  if (count === 0) out.text('no posts are parked');
+  if (count === 0) out.text(own === undefined ? 'no posts are parked' : `no posts of ${oneLine(own)} are parked`);
   if (hasOmitted && !out.json) out.remark('• some lines of the stored output are left out; --json shows them all');
   return 0;
 }

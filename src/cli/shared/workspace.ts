@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { parseSpace } from '../../domain/names.ts';
-import { defaultSpace } from '../../services/local/workspace/default-space.ts';
+import { ownSpace } from '../../services/local/workspace/default-space.ts';
 import { hideFromGit, nearestRoot, workspaceRoot } from '../../services/local/workspace/workspace.ts';
 
 export { type BrokerAddress, brokerOf } from '../../services/local/broker/broker-address.ts';
@@ -39,4 +39,4 @@ export function workspaceToCreate(options: SharedOptions): Workspace {
 const namedRoot = ({ root }: SharedOptions): string | undefined => root ?? (process.env.COTAL_ROOT || undefined);
 
 const spaceOf = ({ space }: SharedOptions, root: string): string =>
-  space === undefined ? defaultSpace(root) : parseSpace(space);
+  space === undefined ? ownSpace(root) : parseSpace(space);

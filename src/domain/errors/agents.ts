@@ -17,6 +17,12 @@ export const agentErrors = defineErrors({
     template: 'no agent can be called {principal}: a part of plane3 has this name',
     help: 'Nothing was changed. Choose another name.',
   },
+  'agent.shut-out': {
+    kind: 'retry',
+    template:
+      'agent {principal} is shut out, because no delivery daemon has withdrawn the posts that it may no longer read: {reason}',
+    help: 'Its old credential is revoked, and it gets no new one until you repeat this command while a daemon runs. "cotal up --detach" starts one.',
+  },
   'agent.step': {
     kind: 'retry',
     template: 'agent {principal}: {step} failed: {reason}',

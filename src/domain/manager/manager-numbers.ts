@@ -7,7 +7,7 @@ export const managerNumbers = {
   leaseTtlMs: 10_000,
   leaseRenewMs: 3_000,
   leaseFenceMs: 8_000,
-  /** Longest time that a start waits for an answer on the rail. */
+  /** Longest time that a start, or a narrower grant, waits for an answer on the rail. */
   railWaitMs: 60_000,
   /** Pauses between these attempts: the first one; doubles each time … */
   railFirstGapMs: 1_000,

@@ -173,7 +173,7 @@ async function acceptedFact(
     if (head.kind === 'found' && shaped(headSchema, readJson(head.data))?.state === 'active') refused.push(principal);
   }
   if (refused.length === 0) return fact(name, true, { refused }, 'the servers accept the files of this workspace');
-  return fact(name, false, { refused }, `the servers refuse this workspace's file of ${refused.join(', ')}`);
+  return fact(name, false, { refused }, `shut out: the servers refuse this workspace's file of ${refused.join(', ')}`);
 }
 
 async function resignedFact(name: CheckName, ring: Keyring): Promise<Fact> {

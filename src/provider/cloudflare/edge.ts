@@ -3,7 +3,7 @@
  * from outside can never reach the Durable Object's own paths.
  */
 
-import type { SendResult } from '../../domain/provider/codes.ts';
+import { closeCodes, type SendResult } from '../../domain/provider/codes.ts';
 import { parseLimits } from '../../domain/provider/limits.ts';
 import { type Engine, randomId } from '../engine/engine.ts';
 import type { Dispatcher } from '../engine/messages.ts';
@@ -32,7 +32,15 @@ export async function serveEdge(request: Request, env: Env): Promise<Response> {
     const { workspace, node } = await nodeCaller(engine, request);
     // In the query, because a header loses the blanks around an id.
     const url = `${CONNECT_URL}?${new URLSearchParams({ workspace, node })}`;
-    return env.NODES.getByName(objectName(workspace, node)).fetch(url, { headers: { upgrade: 'websocket' } });
+    const object = env.NODES.getByName(objectName(workspace, node));
+    const response = await object.fetch(url, { headers: { upgrade: 'websocket' } });
+    // A rotation closes only the sockets that are registered, so it misses one that is just connecting.
+    await nodeCaller(engine, request).catch((error: unknown) => {
+      response.webSocket?.accept();
+      response.webSocket?.close(closeCodes.revoked, 'revoked');
+      throw error;
+    });
+    return response;
   });
 }
 

@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { closeCodes } from '../../domain/provider/codes.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Engine } from '../engine/engine.ts';
 import { BODY_BYTES, fault, Refused, tooLarge } from '../http/answers.ts';
@@ -135,7 +136,25 @@ async function upgrade(
   });
   if (caller === undefined) return refuse(stream, refusal, engine.limits.unboundMs);
   const { workspace, node } = caller;
-  sockets.handleUpgrade(incoming, stream, head, (socket) => attach(registries, workspace, node, socket));
+  sockets.handleUpgrade(incoming, stream, head, (socket) => {
+    attach(registries, workspace, node, socket);
+    void checkAgain(engine, requestOf(incoming), socket);
+  });
+}
+
+/**
+ * Closes a registered socket if its token is no longer valid. A rotation closes only the sockets that are registered, so
+ * it misses one that is just connecting. No frame is read meanwhile.
+ */
+async function checkAgain(engine: Engine, request: Request, socket: WebSocket): Promise<void> {
+  socket.pause();
+  try {
+    await nodeCaller(engine, request);
+  } catch (error) {
+    if (error instanceof Refused) socket.close(closeCodes.revoked, 'revoked');
+    else socket.terminate();
+  }
+  socket.resume();
 }
 
 /**

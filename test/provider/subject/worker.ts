@@ -12,7 +12,7 @@ import type { StepName, Steps } from '../../../src/provider/registry/ports.ts';
 import type { Statement, Storage } from '../../../src/provider/storage/port.ts';
 import { faulty, silent } from '../support/faults.ts';
 import { Parking } from '../support/parking.ts';
-import { TroubledStorage } from '../support/troubled-storage.ts';
+import { otherToken, TroubledStorage } from '../support/troubled-storage.ts';
 import { CountedD1, usage } from './counted-d1.ts';
 
 /** Kept outside of the object: the real constructor asks for them before a field of ours exists. */
@@ -21,6 +21,7 @@ const troubles = new WeakMap<object, TroubledStorage>();
 
 export class NodeDO extends RealNodeDO {
   readonly #d1: CountedD1;
+  #rotates = false;
 
   constructor(ctx: DurableObjectState, env: Env) {
     const d1 = new CountedD1(env.DB);
@@ -82,6 +83,9 @@ export class NodeDO extends RealNodeDO {
       case '/test/trouble':
         troubles.get(this)?.plan(JSON.parse(value) ?? undefined);
         return Response.json(null);
+      case '/test/rotate':
+        this.#rotates = true;
+        return Response.json(null);
       case '/test/abort':
         this.ctx.abort('reset by a test');
         return Response.json(null);
@@ -95,6 +99,11 @@ export class NodeDO extends RealNodeDO {
         return Response.json(await this.#dump());
       default:
         this.#d1.invoked();
+        if (pathname === '/connect' && this.#rotates) {
+          this.#rotates = false;
+          const { workspace = '', node = '' } = Object.fromEntries(searchParams);
+          await d1Storage(this.env.DB).batch([otherToken(workspace, node)]);
+        }
         return super.fetch(request);
     }
   }

@@ -15,7 +15,7 @@ import { divided } from './bounds.ts';
 import { faulty, silent } from './faults.ts';
 import { Parking } from './parking.ts';
 import type { At, Stage, StageOptions } from './stage.ts';
-import { TroubledStorage } from './troubled-storage.ts';
+import { otherToken, TroubledStorage } from './troubled-storage.ts';
 
 /** The nodes' own tables, each limited to one workspace. */
 const own = {
@@ -112,6 +112,10 @@ export async function openInProcess(options: StageOptions = {}): Promise<Stage> 
     },
     async silence(_, connection) {
       silent.add(connection);
+    },
+    async rotateWhileConnecting({ workspace, node }) {
+      const meanwhile = () => storage.batch([otherToken(workspace, node)]);
+      life.storage.plan({ match: 'FROM nodes WHERE token_hash', kind: 'late', times: 1, meanwhile });
     },
     async trouble(_, planned) {
       life.storage.plan(planned ?? undefined);

@@ -39,6 +39,8 @@ export interface Stage {
   release(at: At): Promise<void>;
   /** What is to be written to this connection finds that nothing was heard of it for longer than any bound, from now on. */
   silence(at: At, connection: string): Promise<void>;
+  /** The node's token is replaced after the next socket has shown it, and before that socket is registered. */
+  rotateWhileConnecting(at: At): Promise<void>;
   trouble(at: At, trouble: Trouble | null): Promise<void>;
   /** What the server has logged so far. */
   logs(): string;

@@ -9,7 +9,15 @@ export interface Trouble {
   readonly kind: 'before' | 'after' | 'hang' | 'late';
   readonly times: number;
   readonly hangMs?: number;
+  /** With `late`: what happens before the answer, instead of a pause. */
+  readonly meanwhile?: () => Promise<unknown>;
 }
+
+/** What a rotation writes. */
+export const otherToken = (workspace: string, node: string): Statement => ({
+  sql: 'UPDATE nodes SET token_hash = hex(randomblob(32)) WHERE workspace_id = ? AND id = ?',
+  params: [workspace, node],
+});
 
 export class TroubledStorage implements Storage {
   readonly #inner: Storage;
@@ -40,7 +48,7 @@ export class TroubledStorage implements Storage {
     const hung = () => new Promise((resolve) => setTimeout(resolve, trouble.hangMs ?? 1_000));
     if (trouble.kind === 'hang') await hung();
     const result = await work();
-    if (trouble.kind === 'late') await hung();
+    if (trouble.kind === 'late') await (trouble.meanwhile ?? hung)();
     if (trouble.kind === 'after')
       throw new Plane3Error('storage.failed', { reason: 'planned by a test, after it was stored' });
     return result;

@@ -50,6 +50,7 @@ export async function openWorkerd(
     url: url.origin,
     migrate,
     sweep: async (at) => (await door(at, 'sweep')).json(),
+    rotateWhileConnecting: async (at) => void (await door(at, 'rotate')),
     hibernate: ({ workspace, node }) =>
       worker
         .evictDurableObject('NodeDO', { name: `${workspace}:${node}`, webSockets: 'hibernate' })

@@ -144,7 +144,7 @@ type Subjects = { kind: 'listed'; subjects: Map<string, number> } | { kind: 'fai
 /**
  * The subjects of a stream that match a filter, with the number of messages on each. Uses stream info, not a consumer.
  */
-async function listSubjects(of: {
+export async function listSubjects(of: {
   connection: NatsConnection;
   stream: string;
   filter: string;

@@ -1,0 +1,86 @@
+/** With the defaults, a post reaches only those who may read it, and git gets no key. */
+import { expect, it } from 'vitest';
+import { grantAgent } from '../../src/manager/embed.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+
+reuseProcess();
+const mesh = new RunningMesh();
+const { ws } = mesh;
+
+async function cotal(line: string, env = {}, code = 0): Promise<string> {
+  const ran = await ws.run(line.split(' '), { env });
+  expect(ran.code, ran.stdout + ran.stderr).toBe(code);
+  return ran.stdout + ran.stderr;
+}
+
+async function shell(line: string): Promise<string> {
+  const { code, output } = await mesh.shell(`set -e; ${line}`);
+  expect(code, output).toBe(0);
+  return output;
+}
+
+it('history and parked read as the agent of COTAL_AS or of the run, unless another is named', async () => {
+  await cotal('agent add bob --join open --direct');
+  const { reader } = await mesh.pending('pay', [{ text: 'raises' }]);
+  await (await reader.take()).posts[0].park('failed');
+  const bob = { COTAL_AS: 'bob' };
+  expect(await cotal('history', bob)).toContain('no posts found that bob may read');
+  expect(await cotal('parked', bob)).toBe('no posts of bob are parked\n');
+  for (const line of ['history --as pay', 'parked pay', 'parked --as pay'])
+    expect(await cotal(line, bob)).toContain('raises');
+  expect(await cotal('parked --retry all', bob, 64)).toContain('--as says whose');
+  expect(await cotal('history --direct', bob, 64)).toContain('"COTAL_AS= COTAL_JOB="');
+
+  await cotal(`agent export bob --out ${ws.folder}/bob.creds`);
+  for (const as of ['bob', `${ws.folder}/bob.creds`]) {
+    await cotal('post open hello --as bob');
+    const script = 'cotal history; cotal parked; echo operator; COTAL_AS= COTAL_JOB= cotal history --direct';
+    await cotal('agent grant pay --add-post open');
+    await cotal('post open job --as pay');
+    const [own, all] = (await shell(`cotal work --as ${as} --limit 1 -- sh -c '${script}'`)).split('operator\n');
+    expect(own).toMatch(/hello.*no posts of \S*bob\S* are parked/s);
+    expect([own.includes('raises'), all.includes('raises')]).toEqual([false, true]);
+  }
+}, 300_000);
+
+it('an agent that loses a channel with unread posts is shut out until a daemon has withdrawn them', async () => {
+  const { reader } = await mesh.pending('carl', [{ text: 'raises in May' }]);
+  await reader.close();
+  const { principal } = await mesh.add('idle');
+  await cotal('down delivery');
+  const impatient = { COTAL_MANAGER_RAIL_WAIT_MS: '300', COTAL_MANAGER_COMMAND_WAIT_MS: '300' };
+  expect(await cotal('agent grant idle --read team.plan', impatient)).toContain('may read team.plan');
+  for (const line of ['agent grant carl --read team.plan', 'agent grant carl --add-post news'])
+    expect(await cotal(line, impatient, 1)).toContain('local.carl is shut out');
+  expect(await cotal('inbox --confirm --as carl', {}, 1)).not.toContain('raises');
+  expect(await cotal('doctor', {}, 1)).toMatch(/shut out: .* local\.carl\n.*repeat the "cotal agent grant/s);
+
+  const repeated = grantAgent(mesh.station, { principal: 'local.carl', read: ['team.plan'] });
+  await cotal('up --detach');
+  expect(await repeated).toMatchObject({ effect: 'withdrawn' });
+  expect(await cotal('inbox --confirm --as carl')).not.toContain('raises');
+  expect(await grantAgent(mesh.station, { principal, read: [] })).toMatchObject({ effect: 'withdrawn' });
+}, 300_000);
+
+it('git does not stage an exported file or a backup, and a tracked one gets the warning', async () => {
+  await mesh.add('gil');
+  const said = await shell(`git init -q --template= .; mkdir 'a [b]'; : > tracked; : > 'a [b]/xy'; git add tracked
+    cotal agent export gil --out 'a [b]/x*'; cotal backup main.backup; cotal agent export gil --out tracked`);
+  expect(said.match(/move it out of the repository|git would add \S*tracked/g)).toHaveLength(3);
+  expect(await shell('git add -A; git ls-files')).toBe('a [b]/xy\ntracked\n');
+  expect(await shell('cat .git/info/exclude')).not.toContain('tracked');
+}, 300_000);
+
+it('a command in a run or a session uses the space of that run or session', async () => {
+  await cotal('up --detach --space secret');
+  for (const space of ['main', 'secret']) await cotal(`agent add sam --join plan --space ${space}`);
+  await cotal('agent add boss --post plan --space secret');
+  await cotal('post plan job --as boss --space secret');
+  await shell('cotal work --as sam --space secret --limit 1 -- cotal post plan of-the-run --as sam');
+  const session = { COTAL_SESSION: '/nowhere', COTAL_SPACE: 'secret' };
+  expect(await cotal('post plan of-the-session --as sam', session)).not.toContain('uses the space');
+  await cotal('post plan named --as sam --space main', session);
+  const texts = async (space: string) => (await cotal(`history plan --space ${space}`)).match(/(?<=sam: ).*/g);
+  expect([await texts('main'), await texts('secret')]).toEqual([['named'], ['of-the-run', 'of-the-session']]);
+}, 300_000);
