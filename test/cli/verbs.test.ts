@@ -82,6 +82,7 @@ describe('commands without a daemon', () => {
     await ran(0, 'join', 'team.lazy', '--as', 'carol');
     await serve();
     expect((await ran(0, 'members', 'team.lazy')).last()).toMatchObject({ durable: ['local.carol'], live: [] });
+    expect(textsOf(await read('--as', 'bob', '--wait', '30000'))).toEqual(['too early']);
     await ran(0, 'leave', 'team.lazy', '--as', 'carol');
     // It was left: nothing joins it again.
     await read('--as', 'carol');
