@@ -1,4 +1,4 @@
-/** Warns of options and fields that a call ignores. Refusing them instead would break programs written for earlier releases. */
+/** Warns of options and fields that a call ignores. */
 import { terminalLine } from '../domain/terminal-text.ts';
 import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { rateBound } from '../services/log/rate-bound.ts';

@@ -32,7 +32,6 @@ interface Workspace {
 /**
  * Signs the accounts of a space as this version does. If their revocations do not fit, none is left out: the agents of
  * the workspace get a new signing key, and all others are dropped. The next call completes an interrupted one.
- * @throws Plane3Error `keys.one-account`
  */
 const signAccounts = (
   { root, space, journal }: Workspace,
@@ -43,7 +42,6 @@ const signAccounts = (
     const now = { ...stored, connectionLimit };
     const signed = sign(now);
     if (roomIn(signed) >= 0) return save(signed);
-    if (now.plane === undefined) throw new Plane3Error('keys.one-account', { space });
     // Files that the new key has signed must count as valid after an interruption.
     const keys = save(sign(withNewKey(now)));
     const files = validAgentFiles(root, keys);
@@ -63,8 +61,6 @@ const limitOfSpace = (root: string, pid: number | 'self'): number =>
 /** For the workspace's own broker, before it starts with the limits of this process. */
 export async function keysForBroker({ root, journal }: Omit<Workspace, 'space'>, keys: SpaceKeys): Promise<SpaceKeys> {
   const held = eachAccount(accountsOf(keys)).flatMap((account) => storedJwt(root, account) ?? []);
-  // A space that could not be moved to two accounts is in use, and stays as it is.
-  if (keys.plane === undefined && held.every((jwt) => jwt === keys.accountJwt)) return keys;
   return signAccounts({ root, space: keys.space, journal }, held, limitOfSpace(root, 'self'));
 }
 

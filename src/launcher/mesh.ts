@@ -61,7 +61,7 @@ import { prepareStore } from './prepare-store.ts';
 import type { StoreAccess } from './rebuild/store.ts';
 import { checkStore, isHidden, othersAwaitingRebuild, type StoreCheck } from './rebuild/store-check.ts';
 import { dependantsOf } from './stopper.ts';
-import { moveToTwoAccounts } from './two-accounts.ts';
+import { moveToTwoAccounts, oneAccount } from './two-accounts.ts';
 
 export interface MeshOptions {
   readonly root: string;
@@ -188,9 +188,6 @@ export class Mesh {
     await this.#takesWrites(running.pid);
     recordOther({ root, what: 'broker', space: this.#space }, running);
     journal.tell('up.adopted', { what: 'nats-server', pid: running.pid });
-    if (this.#keys !== undefined && this.#keys.space.plane === undefined) {
-      journal.tell('up.one-account', { space: this.#space, reason: 'the broker is running' });
-    }
     return { pid: running.pid };
   }
 
@@ -285,6 +282,7 @@ export class Mesh {
     const { root, journal } = this.#options;
     const [space, keys] = [this.#space, this.#keys];
     if (keys !== undefined) {
+      if (keys.space.plane === undefined) await this.#refuseOneAccount();
       for (const other of othersAwaitingRebuild({ root, space, journal })) await this.#rebuildOther(other);
       await prepareStore({
         ...this.#options,
@@ -299,6 +297,14 @@ export class Mesh {
     if (advertise !== undefined) saveAdvertised(root, advertise);
     const hasManager = this.#isEmbedded('manager') || this.settings.managers?.[space];
     if (keys !== undefined) await limitStore({ ...this.#access(keys), hasManager }, journal);
+  }
+
+  /** Only a backup and a restore convert a space on the user's servers, and `backup` needs their address. */
+  async #refuseOneAccount(): Promise<never> {
+    if (this.settings.servers === undefined) throw oneAccount(this.#space, this.#process ? 'elsewhere' : 'in use');
+    saveSettings(this.#options.root, this.settings);
+    await this.record();
+    throw oneAccount(this.#space, 'own servers');
   }
 
   /** Rebuilds another space whose files the check has changed. That space keeps its saved settings, whatever this command asks for. */

@@ -23,6 +23,27 @@ import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
 import type { Journal } from '../services/ports.ts';
 import { type Fact, fact } from './doctor/fact.ts';
 
+const OBSTACLES = {
+  'in use': {
+    when: 'while its broker, daemon or manager runs',
+    steps:
+      'Run "cotal down --space NAME" for every space of this workspace, and start the mesh again. If you run the broker yourself, run "cotal up --server URL" instead.',
+  },
+  elsewhere: {
+    when: 'without its streams, which are not in this workspace',
+    steps: 'If your own servers have them, run "cotal up --server URL". Otherwise restore a backup in a new directory.',
+  },
+  'own servers': {
+    when: 'on servers that you run',
+    steps:
+      'Their address is recorded now. Stop the agents, run "cotal backup FILE", and stop the servers. In a new directory, run "cotal restore FILE --keep-credentials", which converts the space, and start a new mesh there.',
+  },
+};
+
+/** The refusal to serve a space with one account, with the steps that convert it. */
+export const oneAccount = (space: string, obstacle: keyof typeof OBSTACLES): Plane3Error =>
+  new Plane3Error('up.one-account', { space, ...OBSTACLES[obstacle] });
+
 interface Move {
   readonly root: string;
   readonly space: string;
@@ -32,8 +53,8 @@ interface Move {
 }
 
 /**
- * The workspace's broker must be down. A space whose streams are elsewhere, or that is in use, stays as it is.
- * @throws Plane3Error `up.two-stores` if both accounts have streams.
+ * The workspace's broker must be down. A space whose streams are elsewhere stays as it is.
+ * @throws Plane3Error `up.one-account` if the space is in use; `up.two-stores` if both accounts have streams.
  */
 export async function moveToTwoAccounts(move: Move): Promise<SpaceKeys> {
   const { root, space, journal } = move;
@@ -43,10 +64,7 @@ export async function moveToTwoAccounts(move: Move): Promise<SpaceKeys> {
   const { agents } = accountsOf(before.space);
   const from = join(stores, agents);
   if (!hasStreams(from)) return before.space;
-  if (before.space.plane === undefined && (await isInUse(move, before))) {
-    journal.tell('up.one-account', { space, reason: 'its daemon, its manager or another broker is running' });
-    return before.space;
-  }
+  if (before.space.plane === undefined && (await isInUse(move, before))) throw oneAccount(space, 'in use');
 
   // No broker may start with the old account from here on. Both files are written again at the start.
   rmSync(join(broker, 'nats-server.conf'), { force: true });

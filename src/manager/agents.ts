@@ -265,7 +265,7 @@ export async function finishRotation(station: Omit<Workstation, 'connection'>, p
  * Signs the credentials of this workspace's agents again with the newest signing key, as `cotal agent resign` does. It
  * then drops the older signing keys, and the revocations of credentials that those keys signed. The broker refuses
  * copies of the earlier credentials afterwards.
- * @throws Plane3Error `keys.one-account`, `keys.unsent`, `keys.unsigned`, `keys.in-use` or `agent.list`.
+ * @throws Plane3Error `keys.unsent`, `keys.unsigned`, `keys.in-use` or `agent.list`.
  */
 export async function resignAgents(
   station: Omit<Workstation, 'connection'>,

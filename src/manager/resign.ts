@@ -52,15 +52,14 @@ export interface Resigned {
 
 /**
  * If it is interrupted, nobody is shut out, and the next call continues.
- * @throws Plane3Error `keys.one-account`, `keys.unsent`, `keys.unsigned`, `keys.in-use`, `agent.list`
+ * @throws Plane3Error `keys.unsent`, `keys.unsigned`, `keys.in-use`, `agent.list`
  */
 export async function resignAll(ports: KeyPorts, { all = false, step }: ResignRequest): Promise<Resigned> {
   const { keyring } = ports;
   const count = ({ revoked }: SpaceKeys): number => Object.keys(revoked).length;
-  const keys = await keyring.change((now) => {
-    if (now.plane === undefined) throw new Plane3Error('keys.one-account', { space: now.space });
-    return step !== 'drop' && (all || now.signingKeys.length === 1) ? withNewKey(now) : now;
-  });
+  const keys = await keyring.change((now) =>
+    step !== 'drop' && (all || now.signingKeys.length === 1) ? withNewKey(now) : now,
+  );
   if (step !== 'drop') noteResigning(keyring.root, keys);
   const older = olderKeys(keys);
   const isOld = (issuers: readonly string[]): boolean => unusedBy(keys, older, issuers).length < older.length;

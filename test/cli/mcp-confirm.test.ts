@@ -83,7 +83,7 @@ it('cotal mcp refuses to confirm by a post id that two unconfirmed posts share',
   const { call } = await application('twins', { confirm: 'explicit' });
   const { posts } = await call('inbox');
   await expect(call('confirm', { receipts: ['p1'] })).rejects.toThrow('2 of your unconfirmed posts');
-  await expect(call('post', { channel, text: 'yes', reply_to: 'p1' })).rejects.toThrow('Give the receipt');
+  await expect(call('post', { channel, text: 'yes', reply_to: 'p1' })).rejects.toThrow('give the number');
   await call('post', { channel, text: 'yes', reply_to: posts[1].receipt });
   expect(texts(await call('inbox', { again: true }))).toEqual(['one']);
   await reader.leave(channel);

@@ -52,10 +52,10 @@ it('the README’s program that asks and answers prints the reply, and ends', as
 
 it('the README’s embedded daemon stands by, takes over from the mesh’s own, and ends on Ctrl-C', async () => {
   const [sender, member] = [await mesh.member('author'), await mesh.member('audience', 'team.news')];
-  const daemon = start('README.md', 'plane3/manager', mesh.url, mesh.ws.root);
-  for (const line of ['delivery: standing by', 'wait.answered'])
-    await until(() => daemon.output().includes(line), daemon.output);
+  const daemon = start('README.md', 'plane3/manager', mesh.ws.root);
+  await until(() => daemon.output().includes('delivery: standing by'), daemon.output);
   expect(await mesh.shell('cotal down delivery')).toMatchObject({ code: 0 });
+  await until(() => daemon.output().includes('the manager and the daemon serve'), daemon.output);
   await sender.post({ channel: 'team.news', text: 'embedded' });
   const read = await readAll(member, { limit: 1, idleMs: 60_000 });
   expect(read.map(textOf)).toEqual(['embedded']);

@@ -126,7 +126,7 @@ it('a word that names no member leaves a post to workers with --only-mine, and s
   ]);
 });
 
-it('a reply names its post by id or number, and its sender is warned if there is no such post', async () => {
+it('a reply names its post by id or number, and its sender is told if there is no such post', async () => {
   const channel = 'team.links';
   const gina = await mesh.member('gina', channel);
   await mesh.add('hal');
@@ -142,7 +142,10 @@ it('a reply names its post by id or number, and its sender is warned if there is
   expect(await reply(`#${seq}`)).toEqual(['first', '']);
   expect(await reply('first')).toEqual(['first', '']);
   expect(await reply(`#${numbered.seq}`)).toEqual([`#${numbered.seq}`, '']);
-  expect((await reply(`#${elsewhere.seq}`))[1]).toContain(`${channel} has no post #${elsewhere.seq}`);
+  expect(await mesh.ws.run(['post', channel, 'yes', '--reply-to', `#${elsewhere.seq}`, '--as', 'hal'])).toMatchObject({
+    code: 64,
+    stderr: expect.stringContaining(`no such post in the history of ${channel}`),
+  });
   expect((await reply('frist'))[1]).toContain('has the id frist');
   expect((await reply(`${seq}`))[1]).toContain(`'#${seq}', in quotes`);
 

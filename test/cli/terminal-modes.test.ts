@@ -61,33 +61,9 @@ it.each([
   expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
 });
 
-const TIMED = `timeout 600 cotal work --as worker --limit 1 -- sh -c 'stty -echo <&1 && echo changed'`;
-const IN_NEW_GROUP = 'import os, subprocess, sys; subprocess.run(sys.argv[1:], preexec_fn=os.setpgrp)';
-
-it.each([
-  ['under timeout in a script', `sh -c "${TIMED}; true"`],
-  ['under timeout in a substitution', `none=$(${TIMED} >&2)`],
-  ['under timeout in a pipeline', `true | ${TIMED}`],
-  ['under timeout in a script that has a timeout too', `timeout 600 sh -c "${TIMED}; true"`],
-  ['under timeout in a script that ignores Ctrl-Z', `sh -c "trap '' TSTP; ${TIMED}; true"`],
-  ['in a group that Python has made', `python3 -c '${IN_NEW_GROUP}' ${TIMED.replace('timeout 600', '')}`],
-])('a foreground worker %s restores the modes', async (_, line) => {
-  expect(await inTerminal(`${POST}; ${line}`)).toMatchObject({
-    echoes: true,
-    shown: expect.stringContaining('changed'),
-  });
-});
-
-it('a foreground worker restores the modes, although timeout has ended before it', async () => {
-  // The job ends the group's leader, and waits until it is gone.
-  const job =
-    'stty -echo <&1; leader=$(ps -o pgid= -p $PPID); kill -KILL $leader; while kill -0 $leader; do sleep 0.05; done';
-  writeFileSync(join(ws.root, 'job'), job);
-  const work = 'timeout 600 cotal work --as worker --limit 1 -- sh ../job 2>&1 >/dev/tty | cat';
-  expect(await inTerminal(`${POST}; sh -c '${work}'`)).toMatchObject({
-    echoes: true,
-    shown: expect.stringContaining(': done'),
-  });
+it('a worker under timeout in the background leaves the modes alone', async () => {
+  const ran = await inTerminal(`${POST}; ${startedAtPrompt(`timeout 600 ${WORK}`, '[ -e runs ]')}; touch go; wait`);
+  expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
 });
 
 it('a worker that is moved to the background leaves the modes alone', async () => {
@@ -96,10 +72,8 @@ it('a worker that is moved to the background leaves the modes alone', async () =
   expect(ran).toMatchObject({ echoes: false, shown: expect.stringContaining(': done') });
 });
 
-it('a worker in the foreground and a session restore the modes that their programs have changed', async () => {
+it('a session restores the modes that its program has changed', async () => {
   install(ws, 'claude', 'stty -echo && echo changed');
-  const work = `${POST}; cotal work --as worker --limit 1 -- sh -c 'stty -echo <&1 && echo changed'`;
-  for (const line of [work, 'cotal session --as alice -- claude']) {
-    expect(await inTerminal(line), line).toMatchObject({ echoes: true, shown: expect.stringContaining('changed') });
-  }
+  const ran = await inTerminal('cotal session --as alice -- claude');
+  expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining('changed') });
 });

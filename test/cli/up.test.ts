@@ -201,7 +201,7 @@ describe('cotal up', () => {
     onTestFinished,
   }) => {
     mkdirSync(ws.file('space.KEY'), { recursive: true });
-    // Alive, with its own start time, and no daemon. A Node.js program would count as the host of an earlier release.
+    // Alive, with its own start time, and no daemon.
     const stranger = spawn('sleep', ['600']);
     onTestFinished(() => void stranger.kill());
     writeFileSync(ws.file('delivery.KEY.pid'), `${stranger.pid}\n${startOf(stranger.pid)}\n`);

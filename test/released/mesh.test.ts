@@ -39,9 +39,11 @@ async function brokerOfOneAccount(root: string) {
     dial: (url) => connectOnce({ url, name: 'test', credential }),
   });
   if (started.kind !== 'started') throw new Error(JSON.stringify(started));
-  onTestFinished(async () => void (await stopBroker(started.child)));
+  const stop = async () => void (await stopBroker(started.child));
+  onTestFinished(stop);
   const settings = { ...JSON.parse(ws.read('broker/mesh.json') ?? ''), port: Number(new URL(started.url).port) };
   writeFileSync(ws.file('broker/mesh.json'), JSON.stringify(settings));
+  return { url: started.url, stop };
 }
 
 it('cotal up migrates an old workspace from one NATS account to two, once, and keeps its data and agent credentials', async () => {
@@ -92,24 +94,40 @@ it('cotal up refuses to migrate an old workspace whose streams exist under both 
   expect(stderr).toContain(`both in ${await storeOf('agents')} and in ${await storeOf('plane')}`);
 });
 
-it('an old workspace with one NATS account still delivers while its broker runs, and cotal doctor says to migrate it to two', async () => {
+async function expectRefusal(step: string, ...flags: string[]) {
+  const refused = await ws.run(['up', '--detach', ...flags]);
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('any agent can delete the streams') });
+  expect(refused.stderr).toContain(step);
+  expect([ws.recorded('delivery'), ws.recorded('manager')]).toEqual([undefined, undefined]);
+}
+
+it('cotal up starts no daemon while the broker of one NATS account runs, and its steps convert the space', async () => {
   await brokerOfOneAccount(ws.root);
-  await mesh.up('');
-  expect(await mesh.inbox('bob')).toEqual(mesh.expected.surfaces.bob);
-  const doctor = await ws.run(['doctor']);
-  expect([doctor.code, doctor.stdout + doctor.stderr]).toEqual([
-    1,
-    expect.stringContaining('move the space to two accounts'),
-  ]);
+  await expectRefusal('cotal down --space NAME');
+  expect(await ws.run(['doctor'])).toMatchObject({ code: 1, stdout: expect.stringContaining('share an account') });
   await mesh.cotal('down');
   await mesh.up();
   expect(await mesh.inbox('carol')).toEqual(mesh.expected.surfaces.carol);
   await expectTwoAccounts();
 });
 
-it('cotal up refuses to migrate an old workspace to two NATS accounts while an external broker serves it', async () => {
-  await brokerOfOneAccount(join(ws.folder, 'elsewhere'));
+it('on the user’s own server, the steps of cotal up convert one NATS account through a backup', async () => {
+  const elsewhere = join(ws.folder, 'elsewhere');
+  cpSync(ws.file('broker/store'), join(elsewhere, '.cotal/broker/store'), { recursive: true });
+  const server = await brokerOfOneAccount(elsewhere);
   const before = ws.read('auth/space.KEY.json');
-  expect((await ws.run(['up', '--detach'])).code).not.toBe(0);
+  await expectRefusal('--server URL');
   expect(ws.read('auth/space.KEY.json')).toBe(before);
+  rmSync(ws.file('broker/store'), { recursive: true });
+  await expectRefusal('--server URL', '--port', '0');
+
+  await expectRefusal('cotal backup FILE', '--server', server.url);
+  const backup = join(ws.folder, 'main.backup');
+  await mesh.cotal(`backup ${backup}`);
+  await server.stop();
+  rmSync(ws.file(''), { recursive: true });
+  await mesh.cotal(`restore ${backup} --keep-credentials`);
+  await mesh.up();
+  await mesh.expectPending();
+  await expectTwoAccounts();
 });

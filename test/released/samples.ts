@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const RELEASES = [
@@ -27,6 +28,9 @@ export const RELEASES = [
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
+
+/** The public names of the last release, less the breaks that the changelog names. */
+export const SURFACE = JSON.parse(readFileSync(samplePath('surface.json'), 'utf8'));
 
 export function unpack(name: string, folder: string): void {
   execFileSync('tar', ['xzf', samplePath(name), '--no-same-owner'], { cwd: folder });

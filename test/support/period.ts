@@ -3,7 +3,6 @@
 import { type Numbers, numbers } from '../../src/domain/daemon/numbers.ts';
 import { type Member, memberKey } from '../../src/domain/names.ts';
 import { encodeEntry } from '../../src/domain/wire/entry.ts';
-import { FORMAT } from '../../src/domain/wire/format.ts';
 import { buckets, keySubject } from '../../src/domain/wire/subjects.ts';
 import { type PeriodEvent, ServingPeriod } from '../../src/services/daemon/period.ts';
 import { systemPause } from '../../src/services/local/processes/clock.ts';
@@ -45,7 +44,6 @@ export function bench(
     batchSize?: number;
     batchBytes?: number;
     quota?: number;
-    format?: number;
     scanFrom?: number;
     numbers?: Partial<Numbers>;
     /** What the states of all members may hold. */
@@ -100,7 +98,6 @@ export function bench(
           window: of.window ?? 256,
           batchSize: of.batchSize ?? 1_000,
           quota: of.quota ?? 1_000,
-          format: () => of.format ?? FORMAT,
           scanFrom: of.scanFrom ?? 100,
           numbers: { ...numbers, ...of.numbers },
           ...{ most: of.most, isShortOfRoom: of.isShortOfRoom },

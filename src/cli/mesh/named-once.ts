@@ -5,10 +5,7 @@ import type { CheckName } from '../../launcher/doctor/checks.ts';
 import { type Fact, withWarnings } from '../../launcher/doctor/fact.ts';
 import { plural } from '../shared/table.ts';
 
-/**
- * The checks whose words are a heading, a colon and a list of agents, each with the evidence that makes a verdict say the same.
- * An older daemon gives less of it.
- */
+/** The checks whose words are a heading, a colon and a list of agents, each with the evidence that makes a verdict say the same. */
 const LISTS: Readonly<Partial<Record<CheckName, keyof Evidence>>> = {
   'delivery.parked': 'parked',
   'delivery.shortfall': 'behind',

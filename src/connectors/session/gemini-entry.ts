@@ -1,7 +1,7 @@
 /** The entry that Gemini CLI needs in its settings. One serves all agents, because Gemini CLI expands variables there. */
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import stripJsonComments from 'strip-json-comments';
+import { stripComments } from 'jsonc-parser';
 import { z } from 'zod';
 import { terminalLine } from '../../domain/terminal-text.ts';
 import { whyNotRunnable } from '../../services/local/processes/runnable.ts';
@@ -41,7 +41,7 @@ export function geminiEntryFault(): string | undefined {
     const text = readIfThere(path);
     if (text === undefined) continue;
     try {
-      files.push({ path, ...settingsSchema.parse(JSON.parse(stripJsonComments(text))) });
+      files.push({ path, ...settingsSchema.parse(JSON.parse(stripComments(text, ' '))) });
     } catch (error) {
       const reason = error instanceof SyntaxError ? terminalLine(error.message) : 'it has no object';
       return `${path} is no valid JSON: ${reason}`;

@@ -17,6 +17,17 @@ export const brokerErrors = defineErrors({
     template: 'COTAL_NATS_SERVER is {path}, which is nats-server {version}; at least {need} is required',
     help: 'Nothing was started. Set it to a newer version, or unset it to have nats-server found or downloaded automatically.',
   },
+  'up.old-format': {
+    kind: 'refuse',
+    template: 'the store of space {space} has an old format, and cannot be converted while a daemon holds its lease',
+    help: 'No daemon was started. Stop every standby, run "cotal down", and start the mesh again. The lease of a daemon that has crashed ends within 30 s.',
+  },
+  'up.one-account': {
+    kind: 'refuse',
+    template:
+      'space {space} has one account, in which any agent can delete the streams, and cannot be converted {when}',
+    help: 'No daemon was started. {steps}',
+  },
   'up.two-stores': {
     kind: 'refuse',
     template: 'space {space} has streams both in {from} and in {to}',

@@ -12,11 +12,6 @@ export const keyErrors = defineErrors({
     template: 'on the servers, the streams of space {space} are in an account that this workspace has no key for',
     help: 'Nothing was changed. These keys are from before the space got its second account: use later keys or a later backup.',
   },
-  'keys.one-account': {
-    kind: 'refuse',
-    template: 'space {space} has one account, whose key also signs its daemon and cannot be replaced',
-    help: 'Nothing was changed. "cotal doctor" says how to move it to two accounts.',
-  },
   'keys.unsent': {
     kind: 'retry',
     template: 'cannot compare the revocations of space {space} with those of the broker: {reason}',

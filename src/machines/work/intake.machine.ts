@@ -5,7 +5,7 @@
  *
  *   N1  a page ends before the first post that needs a run or was delivered, and pulls follow a page that has ended so
  *   N2  each post that is taken or removed counts towards the limit, and no page exceeds it
- *   N3  if the daemon does not answer or is too old, the posts are pulled one by one, and pages are tried ever more rarely
+ *   N3  if the daemon does not answer, the posts are pulled one by one, and pages are tried ever more rarely
  *   N4  a stop waits for the confirmation that was sent, so that its posts get their outcomes
  *   N5  nothing is prefetched before or during a page: a prefetched post counts as delivered, and would end it
  */

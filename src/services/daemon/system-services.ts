@@ -34,6 +34,7 @@ export function systemServices(parts: DaemonParts): SystemServices {
   const { space, incarnation, numbers, clock, journal, tally } = parts;
   const { start, fence, record, periods, renewal, proof, handlers, readiness, stalls, signals } = parts;
   const whileConnected = (): string | undefined => (start.connections.isUp() ? undefined : 'the connection is down');
+  const known = { isFormatKnown: false };
   const timers = { space, dial: () => start.dial(), gate: periods.gate, timeoutMs: numbers.effectTimeoutMs };
   return {
     space,
@@ -49,7 +50,7 @@ export function systemServices(parts: DaemonParts): SystemServices {
       fence,
       numbers: { ...numbers, releaseMs: releaseLimit(numbers) },
       proof: () => proof.row(start.keeper.current),
-      rows: () => natsLeaseRows({ space, known: periods.known, broker: periods.broker(whileConnected) }),
+      rows: () => natsLeaseRows({ space, known, broker: periods.broker(whileConnected) }),
     },
     steps: {
       findRoot: async () => {

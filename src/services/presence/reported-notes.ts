@@ -37,7 +37,7 @@ export class ReportedNotes {
       const earlier = this.get(channel, seq);
       const change = text && text !== earlier?.change?.text ? { text, at: now.wallMs } : earlier?.change;
       const nextRunAt = nextRunMs === undefined ? undefined : now.monotonicMs + nextRunMs;
-      // A client before 0.15.0 sends no `attemptMs`, so its retries are known only by the waits that it reports.
+      // A stock client may send no `attemptMs`. Its retries are then known only by the waits that it reports.
       const isRetry = earlier?.nextRunAt !== undefined && nextRunAt === undefined;
       const retries = (earlier?.retries ?? 0) + Number(isRetry);
       const seenAt = isRetry && retries >= 2 ? now.monotonicMs : earlier?.attemptAt;

@@ -6,8 +6,8 @@
  * The first kind is reads of the store. They take turns (`read-turns.ts`), and are refused with an error above the limit. A
  * read is dropped if its turn comes after its sender has stopped waiting.
  *
- * The second kind is `listMemberships`, which has its own queue. After a reconnect, a client older than 0.10.0 sends that
- * request once for each of its channels, and its joins wait for the answers.
+ * The second kind is `listMemberships`, which has its own queue. After a reconnect, a stock client may send that
+ * request once for each of its channels, while its joins wait for the answers.
  *
  * The third kind is all other requests. Above the limit, requests of the second and third kind get no reply, and the sender may
  * repeat them.

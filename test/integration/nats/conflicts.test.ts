@@ -50,7 +50,7 @@ describe.each([10071, 10164])('the broker’s error %i (wrong last sequence)', (
   });
   const lease = () => {
     const broker = new GatedBroker({ connection, inboxPrefix: '_INBOX', gate: () => undefined, timeoutMs: 2_000 });
-    return natsLeaseRows({ broker, space: mesh.space, known: { format: 2, isCertain: true } });
+    return natsLeaseRows({ broker, space: mesh.space, known: { isFormatKnown: true } });
   };
   const address = () => ({ connection, bucket: buckets(mesh.space).delivery, key: LEASE_KEY });
 

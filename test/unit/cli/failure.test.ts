@@ -24,8 +24,12 @@ it.each(['step 2', "bob's $share"])('a shell reads the id that a timeout advises
 it.each(['ops.>', '*'])('a shell reads the pattern that a refused read advises as one word: %s', (pattern) => {
   const remarks = [];
   const out = { remark: (line) => remarks.push(line) };
-  const { message: reason, code } = new Plane3Error('rail.not-readable', { principal: 'local.bob', channel: pattern });
-  printFailure(new Plane3Error('rail.refused', { op: 'readHistory', reason, code }), out, 'cotal history');
+  const cause = new Plane3Error('rail.not-readable', { principal: 'local.bob', channel: pattern });
+  printFailure(
+    new Plane3Error('rail.refused', { op: 'readHistory', reason: cause.message, code: cause.code }, { cause }),
+    out,
+    'cotal history',
+  );
   const [, advised] = /--add-read ([^"]+)"/.exec(remarks[1]);
   expect(execSync(`printf '[%s]' ${advised}`, { encoding: 'utf8' })).toBe(`[${pattern}]`);
 });

@@ -8,7 +8,7 @@ import { ask as effect } from '../../../src/services/bind-effects.ts';
 import { post } from '../../support/receiver.ts';
 
 const silence = () => new Plane3Error('rail.silent', { op: 'any', rail: 'ctl.delivery', reason: 'no daemon' });
-const tooOld = () => new Plane3Error('rail.refused', { op: 'peekPending', reason: 'keys', code: 'rail.bad-args' });
+const refusal = () => new Plane3Error('rail.refused', { op: 'peekPending', reason: 'keys', code: 'rail.bad-args' });
 const items = ['a', 'b', 'c'].map((id, at) => ({ key: at + 1, seq: at + 11, msg: post(id), delivered: false }));
 
 /** A worker with `addressed` that has pulled two posts without a run. The daemon gives these answers in turn. */
@@ -57,7 +57,7 @@ function worker(answers, { taken = [], isLeaving = false, lookups = {}, pulled =
 }
 
 it.each([
-  ['is too old', [tooOld()], {}],
+  ['refuses', [refusal()], {}],
   ['is away', [silence()], {}],
   ['leaves a post out', [{ items, omitted: [{ seq: 10 }], more: true }], {}],
   ['shows a channel that is being left', [{ items, more: true }], { isLeaving: true }],
@@ -104,7 +104,7 @@ it('a pull follows a page that has passed a delivered post, which may be due aga
 });
 
 it('after each peek in vain, twice as many posts are pulled before the next', async () => {
-  const { isDue, pull, page } = worker([tooOld(), tooOld(), tooOld()]);
+  const { isDue, pull, page } = worker([refusal(), refusal(), refusal()]);
   const pulls = [0, 0, 0];
   for (const turn of pulls.keys()) {
     await page();

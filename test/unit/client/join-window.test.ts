@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { JOINS_AT_ONCE, JoinWindow } from '../../../src/client/membership/join-window.ts';
-import { membershipLookup } from '../../../src/client/membership/list-memberships.ts';
 
 const { signal } = new AbortController();
 const turn = () => new Promise(setImmediate);
@@ -29,16 +28,4 @@ it('a membership whose row cannot be read does not fail the joins that wait', as
   const joins = await Promise.all(Array.from({ length: 2 * JOINS_AT_ONCE }, join));
   expect(joins.filter(({ type }) => type !== 'durable.granted')).toEqual([]);
   expect((await unreadable).type).toBe('durable.unanswered');
-});
-
-it('with a daemon that cannot list chosen channels, many memberships share one whole list', async () => {
-  const asked = [];
-  const listed = { kind: 'answered', data: { memberships: [{ channel: 'a' }] } };
-  const request = async (_, { channels }) => {
-    asked.push(channels);
-    return channels ? { kind: 'refused', code: 'rail.bad-args' } : listed;
-  };
-  const lookUp = membershipLookup({ request }, 'uid');
-  expect(await Promise.all(['a', 'b'].map(lookUp))).toEqual([listed, listed]);
-  expect(asked).toEqual([['a', 'b'], undefined]);
 });

@@ -52,7 +52,7 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
 
   const range = { after, before, forwards, limit: filter.chooses ? MOST_READ : limit + 1 };
   // If the caller asks for the newest posts without a filter, read at least `limit` posts, even if they are large or invalid.
-  // Clients of earlier releases never ask for a second page, so they would miss posts if this one ended early.
+  // A stock client may never ask for a second page, so it would miss posts if this one ended early.
   const leastRead = filter.chooses || forwards || before !== undefined ? 0 : limit;
   const read = { posts: 0, bytes: 0, seq: 0 };
   const taken = { posts: 0, seq: 0 };

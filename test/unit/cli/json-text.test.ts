@@ -1,15 +1,16 @@
 /** JSON that is given as text. */
 import { expect, it } from 'vitest';
-import { parseJson } from '../../../src/domain/client/json-text.ts';
+import { parseJson } from '../../../src/connectors/json-text.ts';
 
 it.each([
-  ['', 'line 1, column 1: expected a value'],
-  ['{count:2}', 'line 1, column 2: expected a key'],
-  ['{\r\n  "😀": NaN\r\n}', 'line 2, column 8: expected a value'],
-  ['{"a" 1}', 'column 6: expected ":"'],
-  ['[1', 'column 3: expected "," or "]"'],
-  ['"C:\\Users"', 'column 4: expected a closing quote, or an escape'],
-  ['{}\n{}', 'line 2, column 1: expected the end'],
+  ['', 'line 1, column 1: value expected'],
+  ['{count:2}', 'line 1, column 2: invalid symbol; keys and strings need double quotes'],
+  ['{\r\n  "😀": NaN\r\n}', 'line 2, column 8: invalid symbol'],
+  ['{"a" 1}', 'column 6: colon expected'],
+  ['[1', 'column 3: close bracket expected'],
+  ['["C:\\Users"]', 'column 2: invalid escape character'],
+  ['{}\n{}', 'line 2, column 1: end of file expected'],
+  ['1 // one', 'column 3: invalid comment token'],
   ['[-9007199254740993]', 'column 2: this number beyond 2^53'],
   ['9007199254740993.0', 'put it in quotes'],
   // A double holds 2^60 exactly, but is written as 1152921504606847000.
