@@ -1,6 +1,7 @@
 /** What a worker makes of the daemon's answers when it confirms posts without a run by the page. */
 import { expect, it, vi } from 'vitest';
 import { createActor, waitFor } from 'xstate';
+import { Lookups } from '../../../src/client/lookups.ts';
 import { Dismissal } from '../../../src/client/working/dismissal.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
 import { intakeMachine } from '../../../src/machines/work/intake.machine.ts';
@@ -73,6 +74,28 @@ it.each([
 ])('a post that is absent has an outcome only if it is the worker’s: %s', async (_, before, expected) => {
   const { told, page } = worker([{ items }, ...before, { states: ['absent', 'delivered', 'confirmed'] }]);
   expect([await page(), told]).toEqual([expected.length, expected]);
+});
+
+it('the direct replies of a page share their searches, and the page ends before an addition to a job', async () => {
+  const direct = (id, from, to, more = {}) => {
+    const mark = { uid: 'u', reply: 'replyTo' in more };
+    return { ...post(id), from: { id: `local.${from}` }, channel: `to.${to}`, direct: mark, ...more };
+  };
+  const asked = ['q0', 'q1', 'q2'].map((id) => direct(id, 'bob', 'alice'));
+  const history = [...asked, direct('job', 'alice', 'bob')].map((msg, at) => ({ seq: at + 1, msg }));
+  const search = vi.fn(async (op, { channel }) => ({
+    items: op === 'readHistory' ? history.filter(({ msg }) => msg.channel === channel) : [],
+    after: 0,
+  }));
+  const replies = ['q0', 'q1', 'job', 'q2'].map((replyTo, at) => {
+    return { key: at + 1, seq: at + 11, msg: direct(`r${at}`, 'alice', 'bob', { replyTo }), delivered: false };
+  });
+  const answers = [{ items: replies }, { states: ['confirmed', 'confirmed'] }];
+  const { told, page } = worker(answers, { lookups: new Lookups(search) });
+  expect([await page(), told]).toEqual([2, ['r0', 'r1']]);
+  expect(search.mock.calls.filter(([op, { channel }]) => op === 'readHistory' && channel === 'to.alice')).toHaveLength(
+    1,
+  );
 });
 
 it('a reply that a question takes is left to that question', async () => {
