@@ -64,6 +64,15 @@ it('a timer that cotal timer arm requests without a daemon is listed as waiting,
   const moved = await cotal.run(...ARM, '--in', '1h', '--generation', '2', '--wait', '60000');
   expect(moved.stderr).not.toContain('--generation');
   expect((await cotal.run(...ARM, '--in', '2h')).last()).toEqual(moved.last());
+
+  // Without a daemon, a waiting request that will change nothing does not hide the timer's time.
+  await daemon.stop();
+  const again = [...ARM, '--generation', '2', '--wait', '0'];
+  await cotal.run(...again, '--in', '3h');
+  const at = new Date(moved.last().deadline).toISOString();
+  const refused = await cotal.run(...again, '--at', '2202-01-31T12:00:00Z');
+  expect([refused.code, refused.stdout]).toEqual([1, expect.stringContaining(at)]);
+  expect(await cotal.run(...again, '--at', at)).toMatchObject({ code: 0, stderr: '' });
 });
 
 it('cotal timer wait reports that a timer fired, but not an earlier firing of a timer that was set again', async () => {
