@@ -114,7 +114,7 @@ class Pool {
         intake: this.#intakeMachine(),
         worker: this.#workerMachine(),
         countPending: ask(async (_, signal) => {
-          // A slot that pauses is idle, but not serving.
+          // A slot that pauses has no post, so it is idle. But the worker is not waiting for posts then.
           if (!areAll('idle') || !areAll('serving')) this.#counter.noteBusy();
           return areAll('idle') ? this.#counter.count(signal) : { type: 'count.other' };
         }),

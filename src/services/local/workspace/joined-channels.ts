@@ -21,7 +21,8 @@ export const exportedRoot = (): string => join(cotalHome(), 'exported');
 
 /**
  * The channels that an agent joined from this workspace. The daemon does not know about the joins of live channels, nor
- * about those that failed for lack of a daemon. `inbox --follow` subscribes to them, and the next `inbox` that finds a daemon makes them durable.
+ * about those that failed for lack of a daemon. `inbox --follow` subscribes to both kinds. The next `inbox` that finds a
+ * daemon makes the failed ones durable.
  *
  *   <root>/.cotal/space.<key>/agents/<owner>.<actor>.<uid>.channels.json
  *
