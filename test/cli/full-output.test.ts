@@ -44,5 +44,5 @@ it('cotal inbox fails without confirming a post that did not fit on the output d
     env: { ...process.env, ...cotal.env },
   });
   await expect(written).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining('ENOSPC') });
-  expect((await cotal.run(...inbox)).json()).toMatchObject([{ parts: [{ text }] }]);
+  expect((await cotal.run(...inbox, '--confirm')).json()).toMatchObject([{ parts: [{ text }] }]);
 });
