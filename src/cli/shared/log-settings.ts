@@ -6,7 +6,7 @@ const setting = <const Word extends string>(name: string, words: readonly Word[]
   oneOf(name, words)(process.env[name]?.trim() || usual);
 
 /** @throws Plane3Error `flag.word` */
-export const logLevel = (): JournalOptions['level'] =>
+export const logLevel = (): NonNullable<JournalOptions['level']> =>
   setting('COTAL_LOG_LEVEL', ['debug', 'info', 'warn', 'error', 'silent'], 'silent');
 
 /** @throws Plane3Error `flag.word` */

@@ -1,0 +1,66 @@
+/** A program logs plane3's events through its own pino. */
+import { spawnSync } from 'node:child_process';
+import { pino } from 'pino';
+import { expect, it } from 'vitest';
+import { openJournal } from '../../../src/services/log.ts';
+
+function program(text: string) {
+  const words = ['--conditions=plane3-source', '--no-warnings', '--input-type=module', '-e', text];
+  const ran = spawnSync(process.execPath, words, { encoding: 'utf8' });
+  expect(ran.status, ran.stderr).toBe(0);
+  return ran;
+}
+
+it('each event of a mesh is a record of the logger, with a level and a message, and stderr stays empty', () => {
+  const { stdout, stderr } = program(`
+    import { pino } from 'pino';
+    import { openJournal } from 'plane3/manager';
+    import { startMesh } from 'plane3/testing';
+    const journal = openJournal({ process: 'shop', logger: pino({ level: 'debug' }) });
+    const mesh = await startMesh({ journal });
+    const scout = await mesh.manager.agent('scout', { post: ['team.>'] }, { journal });
+    await scout.post({ channel: 'team.plan', text: 'hello' });
+    await scout.close();
+    await mesh.stop();`);
+  const records = stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  const serving = records.filter(({ plane3 }) => plane3.event === 'manager.serving');
+  expect(serving).toMatchObject([
+    { level: 30, msg: expect.stringContaining(' '), plane3: { process: 'shop', space: 'main' } },
+  ]);
+  expect(records.some(({ msg, plane3 }) => msg === plane3.event)).toBe(true);
+  expect(stderr).toBe('');
+}, 120_000);
+
+it('without a level, a journal writes the records of warnings to stderr, and not those of lower levels', () => {
+  const { stderr } = program(`
+    import { openJournal } from 'plane3/client';
+    const journal = openJournal({ process: 'shop' });
+    journal.tell('manager.serving', { space: 'main' });
+    journal.tell('manager.doubt', { why: 'x' });`);
+  expect(stderr.match(/"event":"[^"]+"/g)).toEqual(['"event":"manager.doubt"']);
+}, 120_000);
+
+it.each([
+  [undefined, 2],
+  ['warn', 1],
+  ['silent', 0],
+])('with the level %s, the logger gets %i of a notice and a warning', (level, count) => {
+  const lines = [];
+  const journal = openJournal({ process: 'shop', level, logger: pino({}, { write: (line) => lines.push(line) }) });
+  journal.tell('manager.serving', { space: 'main' });
+  journal.tell('manager.doubt', { why: 'x' });
+  expect(lines).toHaveLength(count);
+});
+
+it.each([
+  [{ logger: { info() {} } }, /"logger".*no method "debug"/],
+  [{ logger: null }, /"logger"/],
+  [{ logger: console, file: 'a.log' }, /"file"/],
+  [{ logger: console, format: 'json' }, /"format"/],
+  [{ logger: console, level: 'loud' }, /"level"/],
+])('an option that cannot be used is refused by name: %#', (options, message) => {
+  expect(() => openJournal({ process: 'shop', ...options })).toThrow(message);
+});
