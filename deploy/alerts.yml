@@ -90,11 +90,11 @@ groups:
           runbook_url: file:///opt/plane3/docs/repairing.md#posts-wait-or-are-refused
 
       - alert: Plane3PostsParked
-        expr: max by (space) (plane3_parked_posts) > 0
+        expr: max by (space, agent) (plane3_agent_parked_posts) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Parked posts in space {{ $labels.space }}: {{ $value }}"
+          summary: "Parked posts of {{ $labels.agent }} in space {{ $labels.space }}: {{ $value }}"
           runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
 
       - alert: Plane3WorkerStalled

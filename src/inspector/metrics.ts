@@ -24,6 +24,8 @@ export interface Exhibit {
   counts(): Readonly<Record<string, number>>;
   /** Whether the process does its job. */
   ready(): boolean;
+  /** Whether its daemon does, if the process has other parts too. */
+  delivers?(): boolean;
   /** Why it does not, if that is known. */
   why?(): string | undefined;
   /** Whether its root actor still runs. */
@@ -132,7 +134,9 @@ export class Metrics {
     return this.#registry.metrics();
   }
 
-  #addWaiting({ posts, unattended, stalled }: Waiting): void {
+  #addWaiting({ posts, unattended, stalled, pending, parked }: Waiting): void {
+    for (const { agent, count } of pending) this.#add('plane3_agent_pending_posts', { agent }, count);
+    for (const { agent, count } of parked) this.#add('plane3_agent_parked_posts', { agent }, count);
     this.#add('plane3_unattended_agents', {}, unattended.length);
     const lists = {
       plane3_waiting_post_age_seconds: posts,

@@ -126,7 +126,7 @@ const faults: [string, Record<string, string>, ...alerts: string[]][] = [
   ],
   ['a sender that stays refused', of('posts_refused', during(0, 1)), 'PostsRefused'],
   ['posts that wait for the daemon', of('posts_awaiting_fanout', during(200, 6_000), manager), 'FanoutBehind'],
-  ['a parked post', of('parked_posts', during(0, 1)), 'PostsParked'],
+  ['a parked post', of('agent_parked_posts', '_x10 1x15 stale', bob), 'PostsParked'],
   ['an old post', of('waiting_post_age_seconds', during(600, 4_000), bob), 'PostPendingLong'],
   ['an old notice', of('owed_oldest_age_seconds', during(600, 4_000))],
   ['a dead worker', of('unattended_job_age_seconds', '_x10 360+60x15 stale', bob), 'JobsUnattended'],

@@ -107,6 +107,8 @@ it('a healthy site fires no alert; a job without a worker fires one, and every q
   for (const { expr } of panels.flatMap(({ targets }) => targets)) {
     // Only a stalled worker gives it a value, as in cli/stalled.
     if (expr.includes('plane3_stalled_worker_seconds')) continue;
+    // The next test parks a post.
+    if (expr.includes('plane3_agent_parked_posts')) continue;
     await until(async () => (await query(expr.replace('$__rate_interval', '1m'))).length > 0, expr, WAIT_MS);
   }
   expect(await query('plane3_store_capacity_bytes')).toMatchObject([{ value: { 1: String(100 * 2 ** 20) } }]);
@@ -119,6 +121,7 @@ it('a post that the worker parks fires an alert, until it is retried', async () 
   const worker = start(scriptOf('cotal-worker@.service', srv(), 'bob'));
   await sh('cotal post team hello --as ann');
   await fires('Plane3PostsParked');
+  expect(await query('ALERTS{alertname="Plane3PostsParked"}')).toMatchObject([{ metric: { agent: 'local.bob' } }]);
   await doctorSays(/✗ delivery\.parked .*local\.bob/);
   await sh('touch repaired; cotal parked --as bob --retry all');
   await clears();

@@ -85,6 +85,20 @@ export const metrics = defineMetrics({
     help: 'Posts that members have parked, and that wait to be retried or dropped. Absent while the store does not answer.',
     panel: 'Owed',
   },
+  plane3_agent_pending_posts: {
+    kind: 'gauge',
+    help: 'Posts that an agent has not confirmed yet. Absent if it has none.',
+    labels: ['agent'],
+    panel: 'Owed by agent',
+    over: 'max',
+  },
+  plane3_agent_parked_posts: {
+    kind: 'gauge',
+    help: 'Posts that an agent has parked. Absent if it has none.',
+    labels: ['agent'],
+    panel: 'Owed by agent',
+    over: 'max',
+  },
   plane3_owed_oldest_age_seconds: {
     kind: 'gauge',
     help: 'Age of the oldest post that a member has not confirmed yet; 0 if there is none. Absent while the store does not answer.',
@@ -136,7 +150,7 @@ export const metrics = defineMetrics({
   },
   plane3_store_level: {
     kind: 'gauge',
-    help: '0: the store has capacity. 1: it is close to its limit. 2: posts are refused. Absent without a limit.',
+    help: '0: the store has capacity. 1: it is close to its limit. 2: large posts are refused, or all. Absent without a limit.',
     panel: 'Store level',
   },
   plane3_posts_awaiting_fanout: {

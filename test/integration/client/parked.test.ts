@@ -36,6 +36,10 @@ it('parked posts block nothing even beyond the window size, do not count as pend
   await parkNext(bob, 260);
   await until(async () => (await daemon.exhibit.owed())?.entries === 1, 'parked posts count as pending');
   expect(await daemon.exhibit.owed()).toMatchObject({ parked: 260 });
+  expect(await daemon.exhibit.waiting()).toMatchObject({
+    pending: [{ agent: 'local.bob', count: 1 }],
+    parked: [{ agent: 'local.bob', count: 260 }],
+  });
   expect(await daemon.exhibit.ranking('bob')).toMatchObject({ entries: 1, members: [{ pending: 1, parked: 260 }] });
   expect((await bob.peek()).items.map(({ msg }) => textIn(msg))).toEqual(['good']);
   await fixture.unserve();

@@ -8,21 +8,25 @@ import { directChannel, isDirectChannelOf, markOf } from '../../../domain/client
 import { type Member, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { WARN_AFTER_MS } from '../../../domain/verdict.ts';
 import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
-import { pendingPage } from '../../pending/confirmed.ts';
+import { estimatePending, pendingPage } from '../../pending/confirmed.ts';
 import type { HeldEntry } from '../../ports.ts';
 import { withPosts } from '../../reader/hand-off/bodies.ts';
 import { answered, orSilent } from '../../silence.ts';
 import type { PeriodParts } from '../period-parts.ts';
 
 type Ages = readonly { readonly agent: string; readonly ageMs: number }[];
+type Tallies = readonly { readonly agent: string; readonly count: number }[];
 
-/** Each list has the age of an agent's oldest such post, the oldest first. */
+/** Each list of ages has that of an agent's oldest such post, the oldest first. */
 export interface Waiting {
   readonly posts: Ages;
   /** Direct posts, of the agents that have no connected reader. */
   readonly unattended: Ages;
   /** Posts that a worker cannot settle; their age is that of the stall. */
   readonly stalled: Ages;
+  /** Of the agents that have any, with replies and notices. */
+  readonly pending: Tallies;
+  readonly parked: Tallies;
 }
 
 /** For each list of a look. */
@@ -104,6 +108,8 @@ export class WaitingPosts {
     const { entries, reports } = this.#ports;
     const owed = await entries.counts({});
     if (owed.kind === 'silent') return undefined;
+    const pending = talliesOf([...owed.counts].map(([key, n]) => [key, estimatePending(this.#ports, [key], n)]));
+    const parked = talliesOf([...(owed.parked ?? [])]);
     const behind = [...owed.counts.keys()].flatMap((key) => {
       const member = readMember(key);
       return member === undefined ? [] : [{ key, member, channel: undefined }];
@@ -113,7 +119,7 @@ export class WaitingPosts {
     );
     const [posts, unattended] = await Promise.all([this.#ages('posts', behind), this.#ages('unattended', away)]);
     const stalled = reports.stalled().map(({ agent, ms }) => ({ agent, ageMs: ms }));
-    return posts && unattended && { posts, unattended, stalled };
+    return posts && unattended && { posts, unattended, stalled, pending, parked };
   }
 
   async #ages(
@@ -135,6 +141,12 @@ export class WaitingPosts {
       .sort((a, b) => b.ageMs - a.ageMs);
   }
 }
+
+const talliesOf = (counts: readonly [key: string, count: number][]): Tallies =>
+  counts.flatMap(([key, count]) => {
+    const member = readMember(key);
+    return member === undefined || count === 0 ? [] : [{ agent: principalOf(member), count }];
+  });
 
 const isSpent = ({ reads, bytes }: Budget): boolean => reads <= 0 || bytes <= 0;
 
