@@ -20,6 +20,7 @@ export function hostExhibit(host: ActorRefFrom<typeof hostMachine>, hasDaemon: b
   return {
     counts: () => daemon()?.counts() ?? {},
     ready: () => ofManager.ready() && daemon()?.ready() === true,
+    delivers: () => daemon()?.ready() === true,
     why: () => daemon()?.why?.(),
     alive: ofManager.alive,
     // A daemon that has ended would count all the time since as a stall.

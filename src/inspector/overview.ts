@@ -2,6 +2,7 @@
 import type { Overview, RankingAnswer, StoreRoom } from '../domain/inspector/overview.ts';
 import { shownName, shownText } from '../domain/inspector/show.ts';
 import { sizeText } from '../domain/sizes.ts';
+import { describeRoom, refusedPosts } from '../domain/storage/room-words.ts';
 import type { Exhibit } from './metrics.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
@@ -18,13 +19,21 @@ export function overviewOf(tap: Tap, exhibit: Exhibit | undefined): Overview {
   const why = exhibit?.why?.();
   return {
     at: Date.now(),
-    ready: exhibit?.ready() === true,
+    ready: (exhibit?.delivers?.() ?? exhibit?.ready()) === true,
+    standsBy: standsBy(tap),
     why: why && shownText(why),
     posts: total('posts.settled'),
     confirmations: total('copies.settled'),
     credentialExpiresAt: exhibit?.credentialExpiresAt?.(),
     machines: Object.fromEntries(machines),
   };
+}
+
+/** A standby asks for the lease every second, and still stands by while it does. */
+function standsBy(tap: Tap): boolean {
+  const lease = [...tap.live()].find(({ machine }) => machine === 'lease');
+  const now = lease && tap.snapshotOf(lease.session);
+  return Boolean(now?.context.waitsFor && (now.matches('Waiting') || now.matches({ Claiming: 'Wanted' })));
 }
 
 export async function membersOf(exhibit: Exhibit | undefined, search: string): Promise<RankingAnswer> {
@@ -47,6 +56,11 @@ export async function roomOf(exhibit: Exhibit | undefined): Promise<StoreRoom | 
   const { bytes, notice } = store;
   const used = bytes.history + bytes.pending + bytes.copies;
   if (notice === undefined) return { level: undefined, words: `${sizeText(used)} stored, no limit` };
-  const left = notice.level === 'full' ? 'full' : `${sizeText(Math.max(0, notice.capacity - used))} left`;
+  if (notice.level === 'full') {
+    const refusal = { what: refusedPosts(notice.largest), why: describeRoom(notice) };
+    // With a cause, it is not the stored posts that take the room.
+    return { level: 'full', words: `${notice.cause ? '' : 'full, '}${sizeText(used)} stored`, refusal };
+  }
+  const left = `${sizeText(Math.max(0, notice.capacity - used))} left`;
   return { level: notice.level, words: `${left}, ${sizeText(used)} stored` };
 }

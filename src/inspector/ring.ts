@@ -125,7 +125,9 @@ export class Ring {
   }
 
   #stepped({ actor, at, event, source, facts, before, after, asked, said, taken, ignored }: Step): void {
-    if (!this.#sampler.take(at, actor.machine ?? '', event.type)) {
+    // Nothing could correct the state of an actor after its end, so its last step is kept.
+    const isLast = after.status !== 'active' && this.#begun.has(actor.session);
+    if (!isLast && !this.#sampler.take(at, actor.machine ?? '', event.type)) {
       this.#skipped += 1;
       return;
     }

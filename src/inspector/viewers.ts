@@ -50,8 +50,9 @@ interface Viewer {
   seen: number;
   /** Sessions of running actors that are still to be sent. Their state is read at that moment. */
   standing: string[];
-  /** The ring's count of skipped steps when this viewer last got the state of all actors, and when that was. */
+  /** The ring's count of skipped steps when this viewer was last told of them. */
   skipped: number;
+  /** When it last got the state of all actors. */
   shownAt: number;
 }
 
@@ -98,6 +99,8 @@ export class Viewers {
     });
     socket.on('message', () => socket.close(POLICY, 'this socket only shows'));
     this.#send(viewer, this.#hello());
+    const missed = viewer.skipped + seen - viewer.archived.length;
+    if (missed > 0 && !manner.whole) this.#send(viewer, { type: '@plane3.dropped', count: missed });
     if (viewer.archived.length === 0) this.#showStanding(viewer);
     this.#flush(viewer);
     this.#timer ??= setInterval(() => this.#turn(), this.#bounds.everyMs).unref();
@@ -144,7 +147,6 @@ export class Viewers {
   #showStanding(viewer: Viewer): void {
     const { last } = this.#ring;
     viewer.standing = this.#ring.sessions.reverse();
-    viewer.skipped = this.#ring.skipped;
     viewer.shownAt = performance.now();
     this.#send(viewer, { type: '@plane3.standing', count: viewer.standing.length, seq: last });
   }
@@ -170,22 +172,22 @@ export class Viewers {
     }
     if (!hasRoom() || viewer.standing.length > 0) return left < records;
     const { dropped, skipped, last } = this.#ring;
-    const missed = skipped - viewer.skipped;
-    if (viewer.seen < dropped || (missed > 0 && performance.now() - viewer.shownAt > FULL_UPDATE_MS)) {
-      const lost = viewer.seen < dropped ? last - viewer.seen : 0;
-      this.#send(viewer, { type: '@plane3.dropped', count: lost + missed });
-      viewer.seen += lost;
-      this.#showStanding(viewer);
-      return true;
-    }
-    for (const seen of this.#ring.after(viewer.seen, left)) {
+    const isLost = viewer.seen < dropped;
+    for (const seen of isLost ? [] : this.#ring.after(viewer.seen, left)) {
       if (!hasRoom()) break;
       left -= 1;
       viewer.seen = seen.seq;
       this.#sendRecord(viewer, seen);
       if (seen.seq === last) viewer.stately?.keepOnly(new Set(this.#ring.sessions));
     }
-    return left < records;
+    // The present states follow the records, which would otherwise replace them with older ones.
+    const isDue = viewer.seen === last && performance.now() - viewer.shownAt > FULL_UPDATE_MS;
+    if (!isLost && !(isDue && skipped > viewer.skipped)) return left < records;
+    this.#send(viewer, { type: '@plane3.dropped', count: last - viewer.seen + skipped - viewer.skipped });
+    viewer.seen = last;
+    viewer.skipped = skipped;
+    this.#showStanding(viewer);
+    return true;
   }
 
   #sendRecord(viewer: Viewer, seen: Seen): void {

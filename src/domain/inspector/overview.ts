@@ -5,6 +5,8 @@ export interface Overview {
   /** Milliseconds since the epoch, as is `credentialExpiresAt`. */
   readonly at: number;
   readonly ready: boolean;
+  /** The daemon waits for a lease that another one holds. */
+  readonly standsBy: boolean;
   readonly why: string | undefined;
   /** Counted since the process started. */
   readonly posts: number;
@@ -40,4 +42,6 @@ export type RankingAnswer = Ranking | { readonly kind: 'unknown'; readonly why: 
 export interface StoreRoom {
   readonly level: 'ok' | 'low' | 'full' | undefined;
   readonly words: string;
+  /** Which posts are refused, and the whole finding in the words of `status`. */
+  readonly refusal?: { readonly what: string; readonly why: string };
 }

@@ -18,11 +18,15 @@ export function roomFor(chat: StreamRoom, bytes: number): Answer {
   return { fits: false, refusal: `${describeRoom(notice)}${notice.cause === undefined ? `; ${PURGE}` : ''}` };
 }
 
+/** Which posts are refused at the level `full`. */
+export const refusedPosts = (largest: number): string =>
+  `${largest < SMALLEST_POST ? 'all posts' : `posts above ${sizeText(largest)}`} are refused`;
+
 /** What a level means for posts, and which limit causes it. If stored posts are not the cause, also what helps. */
 export function describeRoom({ level, by, largest, cause }: RoomNotice): string {
   const limit = by === 'disk' ? "the reserve of the broker's disk" : '--max-store';
   if (level === 'ok') return `there is room below ${limit}`;
-  const refused = `${largest < SMALLEST_POST ? 'all posts' : `posts above ${sizeText(largest)}`} are refused`;
+  const refused = refusedPosts(largest);
   const near = `the store is close to ${limit}, where posts are refused`;
   if (cause === undefined)
     return level === 'low' ? near : `the store is full: ${refused}, because they would exceed ${limit}`;

@@ -1,6 +1,6 @@
 // @ts-check
 /** Shows the diagram of a machine, as drawn by `npm run generate`, and highlights the current states and the arrows that led there. */
-import { the } from './element.js';
+import { make, the } from './element.js';
 import { makeRoom } from './panels.js';
 import Panzoom from './panzoom.js';
 
@@ -10,7 +10,7 @@ const map = the('map', HTMLElement);
 /** At scale 1 the whole diagram fits. */
 const view = Panzoom(container, { canvas: true, minScale: 1, maxScale: 16, step: 0.5 });
 
-/** @type {Map<string | undefined, Promise<Element | undefined>>} */
+/** Each machine's diagram, or a note that says why there is none. @type {Map<string, Promise<Element>>} */
 const charts = new Map();
 /** The machine that was asked for last. @type {string | undefined} */
 let wanted;
@@ -20,10 +20,26 @@ let framing = 'following';
 /** The smallest share of its drawn size at which a chart can be read. */
 const READABLE = 0.75;
 
+const LOAD_MS = 5_000;
+const NO_CHART = make('p', 'faint', 'There is no chart for this actor.');
+const NO_ANSWER = make('p', 'faint', 'This chart cannot be loaded, because the process has gone or does not answer.');
+
 /** @param {string} machine */
 async function load(machine) {
-  const answer = await fetch(`chart/${encodeURIComponent(machine)}`).catch(() => undefined);
-  return answer?.ok ? new DOMParser().parseFromString(await answer.text(), 'image/svg+xml').documentElement : undefined;
+  try {
+    const answer = await fetch(`chart/${encodeURIComponent(machine)}`, { signal: AbortSignal.timeout(LOAD_MS) });
+    return answer.ok ? new DOMParser().parseFromString(await answer.text(), 'image/svg+xml').documentElement : NO_CHART;
+  } catch {
+    charts.delete(machine);
+    return NO_ANSWER;
+  }
+}
+
+/** Loads a chart once, or again if the process did not answer. @param {string} machine */
+export function chartOf(machine) {
+  const chart = charts.get(machine) ?? load(machine);
+  charts.set(machine, chart);
+  return chart;
 }
 
 /** A state path and all its ancestors. @param {string} path @returns {string[]} */
@@ -32,8 +48,7 @@ const upward = (path) => path.split('.').map((_, n, parts) => parts.slice(0, n +
 /** @param {{ machine: string | undefined, states: string[], taken: string[] }} of `taken`: the arrows of the step */
 export async function drawChart({ machine, states, taken }) {
   wanted = machine;
-  if (machine !== undefined && !charts.has(machine)) charts.set(machine, load(machine));
-  const chart = await charts.get(machine);
+  const chart = await (machine ? chartOf(machine) : NO_CHART);
   if (wanted !== machine) return;
   const isNew = container.firstChild !== chart;
   if (isNew) open(chart);
@@ -50,16 +65,19 @@ export async function drawChart({ machine, states, taken }) {
 
 /**
  * Opens a chart with as much room as it needs to be read. One that is twice as high as wide also gets a map beside it.
- * @param {Element | undefined} chart
+ * @param {Element} chart
  */
 function open(chart) {
   const isTall = chart instanceof SVGSVGElement && chart.viewBox.baseVal.height > 2 * chart.viewBox.baseVal.width;
-  container.replaceChildren(chart ?? '');
+  container.replaceChildren(chart);
   map.replaceChildren(isTall ? chart.cloneNode(true) : '');
   map.hidden = !isTall;
   if (chart instanceof SVGSVGElement) {
     const { width, height } = chart.viewBox.baseVal;
     makeRoom(viewport, { width: READABLE * width, height: READABLE * height });
+  } else {
+    // The zoom of the last chart would put a note out of view.
+    view.reset({ animate: false });
   }
   framing = 'following';
 }

@@ -11,8 +11,9 @@ const KEPT_STEPS = 100;
 /**
  * @typedef {{ states: string[], value?: unknown, context?: unknown, tags?: string[] }} Standing
  * @typedef {{ session: string, id: string, parent: string | undefined, machine: string | undefined, effect: string,
- *   began: number, ended: number, status?: string | undefined, now: Standing | undefined }} Actor `began` and `ended` are
- *   moments; Infinity while it lives. `status` is XState's word for its end, if the page has seen that
+ *   began: number, ended: number, status?: string | undefined, now: Standing | undefined, nowAt: number }} Actor `began`,
+ *   `ended` and `nowAt` are moments. `ended` is Infinity while it lives, and `now` includes all steps up to `nowAt`.
+ *   `status` is XState's word for its end, if the page has seen that
  * @typedef {{ seq: number, at: number, session: string, event: { type: string }, source?: string, facts: { type: string }[],
  *   from: string[], taken?: string[], now: Standing, asked: string[], said: { to: string, event: { type: string } }[], ignored: boolean }} Step
  */
@@ -43,6 +44,7 @@ export class History {
     switch (frame.type) {
       case '@plane3.hello':
         this.hello = frame;
+        this.dropped = 0;
         return;
       case '@plane3.dropped':
         this.dropped += frame.count;
@@ -112,7 +114,8 @@ export class History {
     // An actor that was already running started before anything that this page has seen, unless its start is known.
     const began = kind === 'began' ? seq : (known?.began ?? 0);
     const now = states === undefined ? known?.now : { ...snapshot, states, tags };
-    this.actors.set(session, { session, id, parent, machine, effect, began, ended: Infinity, now });
+    const nowAt = states === undefined ? (known?.nowAt ?? 0) : this.last;
+    this.actors.set(session, { session, id, parent, machine, effect, began, ended: Infinity, now, nowAt });
     if (kind !== 'lives') return;
     this.#doubted.delete(session);
     this.#stillToCome -= 1;
@@ -128,7 +131,8 @@ export class History {
     if (last === undefined || last.seq < step.seq) this.steps.push(step);
     if (this.steps.length - this.#archived > (this.isPaused ? 10 : 1.1) * MOST_RECORDS) this.#forget();
     const actor = this.actors.get(step.session);
-    if (actor !== undefined) actor.now = step.now;
+    // A new page gets the present states first, and then the steps before them.
+    if (actor !== undefined && step.seq > actor.nowAt) actor.now = step.now;
   }
 
   /**

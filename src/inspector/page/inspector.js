@@ -1,5 +1,6 @@
 // @ts-check
 /** The page of `cotal inspect`: keeps in touch with the process, and draws the view that the address names. */
+import { chartOf } from './chart.js';
 import { the } from './element.js';
 import { drawMachines, history } from './machines.js';
 import { drawMembers, openOnClick } from './members.js';
@@ -30,13 +31,20 @@ let room;
 let isClosed = false;
 let isDue = false;
 
-const view = () => location.hash.slice(1) || history.hello?.scenes?.[0] || MAIN[history.hello?.process ?? ''] || '';
+/** Only a process with a daemon has an overview. */
+function view() {
+  const { process = '', scenes } = history.hello ?? {};
+  const asked = location.hash === '#overview' && process !== 'delivery' ? '' : location.hash.slice(1);
+  return asked || scenes?.[0] || MAIN[process] || '';
+}
 
 function listen() {
   const socket = new WebSocket(new URL('socket?batched', location.href.replace(/^http/, 'ws')));
   socket.addEventListener('message', ({ data }) => {
     isClosed = false;
     for (const frame of JSON.parse(data)) history.hear(frame);
+    // It shows how the daemon has ended, and cannot be loaded any more by then.
+    if (history.hello?.process === 'delivery') void chartOf('daemon');
     // The overview is redrawn when its own figures arrive.
     if (isDue || !the('overview-view', HTMLElement).hidden) return;
     setTimeout(draw, PICTURE_MS);
@@ -84,12 +92,10 @@ function draw() {
   const isLive = !isClosed && overview !== undefined;
   const isOverview = view() === 'overview';
   document.body.classList.toggle('gone', !isLive);
+  // A page that has had a place was not turned away.
+  const unlinked = hello === undefined ? 'not connected: at most 8 pages can watch' : 'not connected';
   Object.assign(the('link', HTMLElement), {
-    textContent: isLive
-      ? 'live'
-      : overview
-        ? 'not connected: at most 8 pages can watch'
-        : 'the process has gone, or does not answer',
+    textContent: isLive ? 'live' : overview ? unlinked : 'the process has gone, or does not answer',
     className: isLive ? 'badge good' : 'badge bad',
   });
   if (hello === undefined) return;

@@ -67,7 +67,7 @@ const isSelected = (session) =>
   shown.chosen === undefined ? isNamed(history.actors.get(session)) : session === shown.chosen;
 
 /** @param {Actor} actor @param {number} now */
-const isListed = (actor, now) => history.lives(actor, now) || staysListed(actor);
+const isListed = (actor, now) => history.lives(actor, now) || (staysListed(actor) && actor.ended <= now);
 
 function draw() {
   const now = moment();
@@ -82,9 +82,9 @@ function draw() {
   const newest = history.steps.findLast(({ seq }) => seq <= now);
   element.when.textContent = newest === undefined ? '' : `#${now} ${clock(newest.at)}`;
   // If the filter matches no actor, it is meant for events: show the whole tree.
-  const fits = [...history.actors.values()].some((each) => isListed(each, now) && wantedActor(each));
-  const wanted = fits ? wantedActor : () => true;
-  drawTree(element.tree, { history, moment: now, chosen: actor?.session, wanted });
+  const matching = [...history.actors.values()].filter((each) => isListed(each, now) && wantedActor(each));
+  const found = new Set(matching.map(({ session }) => session));
+  drawTree(element.tree, { history, moment: now, chosen: actor?.session, found });
   drawSteps(now);
   const standing = actor === undefined ? undefined : history.at(actor, now);
   const absent = followsMember()
@@ -206,13 +206,15 @@ const clock = (at) => new Date(at).toISOString().slice(11, 23);
 /** @param {unknown} value */
 const pretty = (value) => (value === undefined ? '' : withoutUids(JSON.stringify(value, undefined, 2)));
 
-const wantedWords = () => element.filter.value.trim().toLowerCase();
+/** Makes `rail wait`, `rail-wait` and `railWait` the same. @param {string} text */
+const plain = (text) => text.toLowerCase().replaceAll(/[\s-]/g, '');
+const wantedWords = () => plain(element.filter.value);
 /** @param {Actor} actor */
 const wantedActor = (actor) => {
   const words = wantedWords();
-  if (words === '') return true;
+  if (words === '') return false;
   const states = history.at(actor, moment())?.states ?? [];
-  return [withoutUids(actor.id), actor.machine ?? '', ...states].some((text) => text.toLowerCase().includes(words));
+  return [withoutUids(actor.id), actor.machine ?? '', ...states].some((text) => plain(text).includes(words));
 };
 /** @param {Step} step */
 const wantedStep = (step) => {
@@ -221,7 +223,7 @@ const wantedStep = (step) => {
   if (words === '') return element.all.checked || isSelected(step.session);
   const texts = [nameOf(step.session), history.actors.get(step.session)?.machine ?? '', step.event.type];
   texts.push(...step.now.states, ...step.facts.map(({ type }) => type));
-  return texts.some((text) => text.toLowerCase().includes(words));
+  return texts.some((text) => plain(text).includes(words));
 };
 
 /** Shows the actor, or the step, that was clicked. @param {Event} event */
@@ -266,8 +268,10 @@ the('back', HTMLButtonElement).addEventListener('click', () => walk(-1));
 the('forward', HTMLButtonElement).addEventListener('click', () => walk(1));
 the('live', HTMLButtonElement).addEventListener('click', () => goTo(undefined));
 document.addEventListener('keydown', (event) => {
-  if (event.target instanceof HTMLInputElement && event.target.type === 'search') return;
-  if (!element.tree.checkVisibility()) return;
+  // The controls that have a use of their own for this key.
+  const owners = event.key === ' ' ? '[type=search], [type=checkbox], button' : '[type=search], [type=range]';
+  if (event.target instanceof Element && event.target.matches(owners)) return;
+  if (event.altKey || event.ctrlKey || event.metaKey || !element.tree.checkVisibility()) return;
   const keys = { ArrowLeft: () => walk(-1), ArrowRight: () => walk(1), End: () => goTo(undefined), ' ': togglePause };
   const act = Object.entries(keys).find(([key]) => key === event.key)?.[1];
   if (act === undefined) return;

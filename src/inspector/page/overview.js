@@ -1,7 +1,7 @@
 // @ts-check
 /** Answers "is it delivering?": a verdict, the daemon's life, and its lease, broker and credential. */
 import { make, the, update } from './element.js';
-import { duration } from './words.js';
+import { capitalized, duration } from './words.js';
 
 /**
  * @typedef {import('../../domain/inspector/overview.ts').Overview} Overview
@@ -45,9 +45,13 @@ function verdictOf(overview, end, room) {
       ? ['bad', 'The daemon has ended', `${end}. ${again}`]
       : ['bad', 'The daemon is gone, or does not answer', again];
   }
-  if (overview.ready && room?.level === 'full')
-    return ['bad', 'Posts are refused', 'The store is full. "cotal doctor" says what to do.'];
+  if (overview.ready && room?.refusal !== undefined) {
+    const { what, why } = room.refusal;
+    return ['bad', capitalized(what), `${capitalized(why)}. "cotal doctor" says what to do.`];
+  }
   if (overview.ready) return ['good', 'Delivering', 'Posts are being fanned out and handed off.'];
+  if (overview.standsBy && statusOf(overview, 'broker-watch')[0] === 'good')
+    return ['good', 'Standing by', 'Another daemon holds the lease. This one takes over when the lease is free.'];
   const { states = [], tags = [] } = overview.machines.daemon ?? {};
   return [
     'warn',

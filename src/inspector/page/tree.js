@@ -42,13 +42,12 @@ function byRunner(history, roots) {
 export const staysListed = ({ machine }) => machine !== undefined && !FLEETING.includes(machine);
 
 /**
- * Those below an ended machine appear when it is chosen.
+ * Those below an ended machine appear when it is opened.
  * @param {History} history
  * @param {number} moment
- * @param {string | undefined} chosen
+ * @param {Set<string>} opened the sessions that are chosen or found, and those above them
  */
-function endedMachines(history, moment, chosen) {
-  const opened = new Set(history.ancestry(chosen));
+function endedMachines(history, moment, opened) {
   const ended = [...history.actors.values()].filter((actor) => {
     if (!staysListed(actor) || actor.ended > moment) return false;
     const above = history.actors.get(actor.parent ?? '');
@@ -62,18 +61,27 @@ function endedMachines(history, moment, chosen) {
 
 /**
  * @param {Element} list
- * @param {{ history: History, moment: number, chosen: string | undefined, wanted: (actor: Actor) => boolean }} of
+ * @param {{ history: History, moment: number, chosen: string | undefined, found: Set<string> }} of `found`: the
+ *   sessions that match the filter. Without any, the whole tree is drawn
  */
-export function drawTree(list, { history, moment, chosen, wanted }) {
-  const alive = [...history.actors.values()].filter(
+export function drawTree(list, { history, moment, chosen, found }) {
+  const actors = [...history.actors.values()];
+  const opened = new Set([chosen, ...found].flatMap((session) => history.ancestry(session)));
+  const alive = actors.filter(
     (actor) =>
-      history.lives(actor, moment) && (actor.machine !== undefined || [actor.parent, actor.session].includes(chosen)),
+      history.lives(actor, moment) &&
+      (actor.machine !== undefined || actor.parent === chosen || opened.has(actor.session)),
   );
-  const listed = [...alive, ...endedMachines(history, moment, chosen)];
+  const listed = [...alive, ...endedMachines(history, moment, opened)];
   const known = new Set(listed.map(({ session }) => session));
+  const folded = Map.groupBy(
+    actors.filter((actor) => staysListed(actor) && actor.ended <= moment && !known.has(actor.session)),
+    ({ parent }) => parent,
+  );
   const children = Map.groupBy(listed, ({ parent = '' }) => (known.has(parent) ? parent : ''));
   /** @param {Actor} actor @returns {boolean} */
-  const isWanted = (actor) => wanted(actor) || (children.get(actor.session) ?? []).some(isWanted);
+  const isWanted = (actor) =>
+    found.size === 0 || found.has(actor.session) || (children.get(actor.session) ?? []).some(isWanted);
   /** @param {string} parent */
   const below = (parent) => (children.get(parent) ?? []).filter(isWanted);
   /** @param {Actor[]} all @returns {Element[]} */
@@ -101,6 +109,8 @@ export function drawTree(list, { history, moment, chosen, wanted }) {
     button.setAttribute('aria-current', String(actor.session === chosen));
     button.append(make('span', isMachine ? 'id' : 'id effect', withoutUids(actor.id)));
     if (isMachine) button.append(make('span', 'state', history.haltOf(actor, moment) ?? standing));
+    const inside = history.lives(actor, moment) ? undefined : folded.get(actor.session);
+    if (inside !== undefined) button.append(make('span', 'badge', `+${inside.length}`));
     button.title = isMachine
       ? `${actor.id} — machine ${actor.machine}\n${standing}`
       : `${actor.id} — effect ${actor.effect}`;

@@ -4,6 +4,9 @@
 /** `local.bob.<uid>` → `bob`, and `lane.local.bob.<uid>.3` → `lane.bob`, anywhere in a text. @param {string} text */
 export const withoutUids = (text) => text.replaceAll(/\b(?:local\.)?(\w+)\.[a-z0-9]{26}\b(?:\.\d+\b)?/g, '$1');
 
+/** @param {string} text */
+export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
 export const number = new Intl.NumberFormat('en', { maximumFractionDigits: 0 }).format;
 
 /** @param {number} ms */

@@ -50,3 +50,33 @@ it.each(['before', 'after'])('a page opened %s 7,000 steps of another machine st
   expect(page.steps.length).toBeLessThan(6_000);
   expect(ring.archive.upTo(ring.last).length).toBeLessThan(210);
 });
+
+const toggle = createMachine({
+  id: 'toggle',
+  initial: 'Off',
+  states: { Off: { on: { flip: 'On' } }, On: { on: { flip: 'Off' } } },
+});
+
+it('a new page has the real state of a running and of an ended actor whose last steps were frequent ones', async () => {
+  const tap = new Tap({ now: () => 0 });
+  const ring = new Ring(tap, { burst: 2 });
+  const counted = createMachine({
+    id: 'counted',
+    initial: 'A',
+    states: {
+      A: { on: { next: 'B' } },
+      B: { on: { next: 'C' } },
+      C: { on: { next: 'Done' } },
+      Done: { type: 'final' },
+    },
+  });
+  const [running, ended] = [toggle, counted].map((machine) => createActor(machine, { inspect: tap.inspect }).start());
+  for (let n = 0; n < 3; n++) {
+    running.send({ type: 'flip' });
+    ended.send({ type: 'next' });
+  }
+  const page = openPage(ring);
+  await until(() => page.actors.get(ended.sessionId)?.status === 'done', 'the end');
+  expect([running, ended].map(({ sessionId }) => page.actors.get(sessionId).now.states)).toEqual([['On'], ['Done']]);
+  expect(page.dropped).toBe(1);
+});

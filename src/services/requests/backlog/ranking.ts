@@ -26,7 +26,7 @@ export async function ranking(ports: RequestPorts, search: string): Promise<Rank
   return ranked === 'silent' ? { kind: 'unknown', why: 'the broker does not answer' } : ranked;
 }
 
-/** The members that stand worst, among those with `search` in their principal or in one of their channels. */
+/** The members that stand worst, among those that match `search`. */
 async function rankMembers(ports: RequestPorts, search: string): Promise<Ranking> {
   const totals = await readTotals(ports);
   const { counts, parked, direct = [] } = totals.owed;
@@ -38,9 +38,8 @@ async function rankMembers(ports: RequestPorts, search: string): Promise<Ranking
     .map((key) => estimateOf(ports, totals, key, directAges.get(key)))
     .sort(worstFirst);
 
-  const fits = (text: string): boolean => text.toLowerCase().includes(search.toLowerCase());
   const isMatch = ({ member }: Judged): boolean =>
-    [principalOf(memberOf(member)), ...(joined.get(member) ?? [])].some(fits);
+    matches(search.toLowerCase(), principalOf(memberOf(member)).toLowerCase(), joined.get(member) ?? []);
   const matching = all.filter(isMatch);
   const doubtful = all.filter(({ doubt }) => doubt > 0).sort((a, b) => b.doubt - a.doubt);
   const keys = new Set([matching, doubtful].flatMap((list) => list.slice(0, MAX_RANKED).map(({ member }) => member)));
@@ -61,6 +60,12 @@ async function rankMembers(ports: RequestPorts, search: string): Promise<Ranking
     matching: matching.length,
     members: read.filter(isMatch).sort(worstFirst).slice(0, MAX_RANKED),
   };
+}
+
+/** The page shows a name without `local.`, so that part only counts in a whole name. `#` may lead a channel. */
+function matches(search: string, principal: string, channels: readonly string[]): boolean {
+  if (principal === search || principal.replace(/^local\./, '').includes(search)) return true;
+  return channels.some((channel) => channel.toLowerCase().includes(search.replace(/^#/, '')));
 }
 
 const withoutNote = ({ note: _, ...run }: Run): Run => run;
