@@ -157,14 +157,14 @@ it('a stop during the confirmation still tells the outcomes', async () => {
 /** A page of posts that mention bob and reply to these ids. Only `mine` is a question of his. */
 function replies(...ids) {
   const question = { ...post('mine', { from: 'local.bob' }), question: {} };
-  const startOfThread = vi.fn(async (_, id) => (id === question.id ? [question] : []));
+  const history = vi.fn(async (_, { id }) => ({ items: id === question.id ? [{ msg: question }] : [] }));
   const items = ids.map((replyTo, at) => {
     const msg = { ...post(`${at}`), mentions: ['bob'], replyTo };
     return { key: at + 1, seq: at + 11, msg, delivered: false };
   });
   const answers = [{ items }, { states: ids.map(() => 'confirmed') }];
-  const searched = () => startOfThread.mock.calls.map(([, id]) => id);
-  return { ...worker(answers, { lookups: { startOfThread } }), searched };
+  const searched = () => history.mock.calls.map(([, { id }]) => id);
+  return { ...worker(answers, { lookups: { history } }), searched };
 }
 
 it('the history is not searched for the posts behind the first that gets a run', async () => {
