@@ -121,6 +121,19 @@ it.each(['before', 'after'])(
   },
 );
 
+it('a worker with addressed runs a reply to a later post with its id, beyond the first page of the thread', async () => {
+  const { alice, carol, bob, channel, pose } = await trio();
+  await pose(bob);
+  const text = 'x'.repeat(600_000);
+  for (const _ of [1, 2]) await carol.post({ channel, replyTo: id, text });
+  await alice.post({ channel, id, text: 'the build is green' });
+  await carol.post({ channel, replyTo: id, text: 'deploy it', mentions: [bob.name] });
+  await hasPending(bob, 4);
+  bob.serve(() => {}, { addressed: true });
+  await hasPending(bob, 0);
+  expect(bob.runs).toEqual(['deploy it']);
+});
+
 it.each(['channel', 'agent'])('a question with a used id and other content is refused: to one %s', async (kind) => {
   const { alice, bob, channel } = await trio();
   const [where, words] = kind === 'channel' ? [{ channel }, [channel]] : [{ to: bob.name }, ['--to', bob.name]];
@@ -133,6 +146,8 @@ it.each(['channel', 'agent'])('a question with a used id and other content is re
   expect(await ask('--file', file, '--context-id', 'other')).toMatchObject(approved);
   writeFileSync(file, 'new\n');
   expect(await ask('--file', file)).toMatchObject({ code: 1, stdout: '', stderr: expect.stringContaining('id alone') });
+  writeFileSync(file, '');
+  expect(await ask('--file', file)).toMatchObject({ code: 64, stdout: '', stderr: expect.stringContaining('empty') });
   expect(await ask()).toMatchObject(approved);
 
   for (const options of [{}, { isNewId: true }]) {
@@ -207,6 +222,8 @@ it('a reply by a number that cannot be looked up is refused, and a used id that 
   await expect(call('post', { channel, reply_to: seq, text: 'yes' })).rejects.toThrow('Try again');
   const again = await ws.run(['ask', channel, 'other', '--id', id, '--wait', '0', '--as', alice.name]);
   expect(again).toMatchObject({ code: 124, stderr: expect.stringContaining('this text was not stored') });
+  const waiting = await ws.run(['ask', channel, '--id', id, '--as', alice.name]);
+  expect(waiting).toMatchObject({ code: 1, stderr: expect.stringContaining('Try again') });
   await ws.run(['up', '--detach']);
   expect((await bob.history(channel, { from: bob.name })).items).toEqual([]);
 });

@@ -32,13 +32,13 @@ const PARK_WAIT_MS = 2_000;
 export class ReplySearch {
   /** When the sequences of the question and its thread were learnt. */
   epoch: Epoch;
+  /** Why the latest search failed; undefined if it succeeded. */
+  whyUnread: string | undefined;
   /** A restore has undone the direct question. */
   #isLost = false;
   readonly #setting: SearchPorts;
   /** The sequence up to which the history was searched for replies; undefined before the first search. */
   #readUpTo: number | undefined;
-  /** Why the latest search for replies failed; undefined if it succeeded. */
-  #whyUnread: string | undefined;
 
   constructor(setting: SearchPorts) {
     this.#setting = setting;
@@ -54,7 +54,7 @@ export class ReplySearch {
 
   /** Why a stored reply may have been missed; undefined if none was. */
   get whyIncomplete(): string | undefined {
-    return this.#whyUnread ?? (this.#setting.findings.isCut ? 'is too large to be read from there' : undefined);
+    return this.whyUnread ?? (this.#setting.findings.isCut ? 'is too large to be read from there' : undefined);
   }
 
   /** Searches for an earlier question with the same id. */
@@ -196,12 +196,12 @@ export class ReplySearch {
     try {
       const result = await read();
       signal.throwIfAborted();
-      this.#whyUnread = undefined;
+      this.whyUnread = undefined;
       progress.back();
       return result;
     } catch (error) {
       if (!(error instanceof Plane3Error) || error.code === 'client.closed' || signal.aborted) throw error;
-      this.#whyUnread = messageOf(error);
+      this.whyUnread = messageOf(error);
       if (isSilence(error)) progress.away(asker.link.isUp() ? 'daemon' : 'broker');
       return undefined;
     }
