@@ -49,8 +49,8 @@ it.each([
 it('with keys and settings lost, the advice of cotal up leads back to the mesh, its TLS and its posts', async () => {
   const { managers: _, ...before } = settings();
   for (const name of ['auth', 'broker/mesh.json']) rmSync(ws.file(name), { recursive: true });
-  expect(await cotal(UP, 1)).toContain('"cotal restore FILE --root NEW"');
-  expect(await cotal('restore saved --root new')).not.toMatch(/"cotal up(?! --detach)/);
+  expect(await cotal(UP, 1)).toContain('"cotal restore FILE --root NEW --keep-credentials"');
+  expect(await cotal('restore saved --root new --keep-credentials')).not.toMatch(/"cotal up(?! --detach)/);
   cpSync(at('new/.cotal/auth'), ws.file('auth'), { recursive: true });
   const refusal = await cotal(UP, 1);
   expect(refusal).toContain('give the next "cotal up --detach"');

@@ -36,7 +36,7 @@ export const brokerErrors = defineErrors({
   'up.keys-lost': {
     kind: 'refuse',
     template: 'this workspace has a mesh, but its keys are missing: {path}',
-    help: 'Nothing was changed. Only these keys open its store, so put the folder .cotal/auth back. A backup of any age has them too: run "cotal restore FILE --root NEW" for each space, and copy what is missing from NEW/.cotal/auth. For a new mesh, use another workspace (--root).',
+    help: 'Nothing was changed. Only these keys open its store, so put the folder .cotal/auth back. A backup of any age has them too: run "cotal restore FILE --root NEW --keep-credentials" for each space, and copy what is missing from NEW/.cotal/auth. For a new mesh, use another workspace (--root).',
   },
   'up.settings-lost': {
     kind: 'refuse',
