@@ -94,7 +94,7 @@ it('the workspace of release 8ba61e5 starts with all its data, its ports, its li
 
 it('the backup of release 8ba61e5 is restored with all its data, its limits and its old signing key', async () => {
   const mesh = new MeshSample('8ba61e5', { manager: true });
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await expectAllData(mesh);

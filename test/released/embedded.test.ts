@@ -39,7 +39,7 @@ it('the workspace of release b9fb544 starts with all its data, after its credent
 
 it('the backup of release b9fb544 is restored with all its data', async () => {
   const mesh = new MeshSample('b9fb544');
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();

@@ -63,7 +63,7 @@ it('the workspace of release fe5b94b starts with all its data and its guard, aft
 
 it('the backup of release fe5b94b is restored with all its data and its guard', async () => {
   const mesh = new MeshSample('fe5b94b', { manager: true });
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await expectAllData(mesh);

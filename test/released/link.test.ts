@@ -45,7 +45,7 @@ it('the workspace of release 6dd6145 starts with all its data, after its credent
 
 it('the backup of release 6dd6145 is restored with all its data', async () => {
   const mesh = new MeshSample('6dd6145');
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();

@@ -80,7 +80,7 @@ it('the workspace of release edc5776 starts, and no payment or review is run aga
 
 it('the backup of release edc5776 is restored, and no payment is run again', async () => {
   const mesh = new MeshSample('edc5776');
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await expectAllData(mesh);

@@ -18,7 +18,7 @@ it.each(PLAIN)('the workspace of release %s opens whole, and delivers', async (r
 
 it.each(PLAIN)('the backup of release %s is restored, and its exported agent reads', async (release) => {
   const mesh = new MeshSample(release);
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();

@@ -16,7 +16,7 @@ it('the workspace of release 057445d opens whole, and delivers', async () => {
 
 it('the backup of release 057445d is restored, and its exported agent reads', async () => {
   const mesh = new MeshSample('057445d');
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();

@@ -50,7 +50,7 @@ it('the snapshots of release 92c0438 are restored, and their actors serve its wo
 
 it('the backup of release 92c0438 is restored, and its exported agent reads', async () => {
   const mesh = new MeshSample('92c0438');
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();

@@ -74,7 +74,7 @@ it('the workspace of release 6f1a35e starts in spite of its locks, and its trees
 
 it('the backup of release 6f1a35e is restored, and its trees finish without a second payment', async () => {
   const mesh = new MeshSample('6f1a35e');
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();
   await expectAllData(mesh);

@@ -69,7 +69,7 @@ it('a workspace from release 07c95f0 starts with all its data, and a low --quota
 
 it('cotal restore brings back the pending posts, members, history and timer of a backup from release 07c95f0', async () => {
   const mesh = new MeshSample('07c95f0', { manager: true });
-  await mesh.cotal('restore mesh.backup');
+  await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.up();
   await mesh.expectRecords();
   await mesh.expectPending('bob.agent.json');

@@ -11,7 +11,7 @@ it.each(['workspace', 'backup'])('the %s of release 7a1dfcc starts with all its 
   const mesh = new MeshSample('7a1dfcc', { manager: true });
   const { expected } = mesh;
   if (kind === 'workspace') mesh.withWorkspace();
-  else await mesh.cotal('restore mesh.backup');
+  else await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.up();
   await mesh.expectRecords();
   for (const file of ['refused-rotated.agent.json', 'refused-resigned.agent.json'])
