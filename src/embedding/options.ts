@@ -17,7 +17,10 @@ import type { Journal, WritableStore } from '../services/ports.ts';
 export interface HostOptions {
   /** The workspace, in which `cotal up` has run. Default: the nearest one, from the working directory upwards. */
   readonly root?: string | undefined;
-  /** The name of the space to manage. Default: the workspace's only space, or `main` if it has several. */
+  /**
+   * The name of the space to manage. Default: the workspace's only space, or `main` if it has several. In a worker's run
+   * or a session, the default is the space of that run or session, if the workspace has it.
+   */
   readonly space?: string | undefined;
   /** The broker's URL. Default: the address that `cotal up` has recorded, which is followed if the broker moves. */
   readonly url?: string | undefined;
