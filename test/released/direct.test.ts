@@ -27,7 +27,7 @@ const metrics = async (port: number) => (await fetch(`http://127.0.0.1:${port}/m
 /** The asker left four questions for the clerk, whose ids say what became of them. */
 async function expectQuestions(mesh: MeshSample): Promise<void> {
   await mesh.as(OLD_KEY, async (asker) => {
-    const again = (id: string) => asker.ask({ to: 'clerk', text: 'not posted', id }, { waitMs: 60_000 });
+    const again = (id: string) => asker.ask({ to: 'clerk', text: `${id} question`, id }, { waitMs: 60_000 });
     const answer = async (id: string) => {
       const reply = await again(id);
       return [textOf(reply), reply.from.id, reply.replyTo, reply.contextId];
