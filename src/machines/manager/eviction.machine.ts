@@ -147,6 +147,7 @@ const unverified = <E>(reason: (event: E) => string) =>
 const withItsMessage = ({ message }: { message: string }): string => message;
 const withItsReason = ({ reason }: { reason: string }): string => reason;
 
+/** The state machine that `evictHolders` runs, without implementations of its effects. */
 export const evictionMachine = eviction.createMachine({
   id: 'eviction',
   description:

@@ -117,6 +117,7 @@ const ending = <E>(target: string, outcome: (context: RailWaitContext, event: E)
     },
   }) as const;
 
+/** The state machine that `waitForRail` runs, without implementations of its effects. */
 export const railWaitMachine = railWait.createMachine({
   id: 'rail-wait',
   description:
