@@ -94,6 +94,7 @@ export const RULES: readonly Rule[] = [
       'src/connectors/warnings/',
       'src/services/local/',
       'src/services/bind-effects.ts',
+      'src/services/json-text.ts',
       'src/services/post-print.ts',
       'src/services/short-id.ts',
     ],

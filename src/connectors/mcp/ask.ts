@@ -5,8 +5,8 @@ import { type Agent, type Message, Plane3Error, type Posted } from '../../client
 import { jobText } from '../../domain/client/job.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { isNamed } from '../../domain/client/thread.ts';
+import { type TextOrData, textOrData } from '../../services/json-text.ts';
 import type { WithAgent } from '../connection.ts';
-import { type TextOrData, textOrData } from '../json-text.ts';
 import { postWarnings } from '../warnings/post-warnings.ts';
 import { jobFields, shownJob } from './cancel.ts';
 import type { ChildQuestions } from './child-questions.ts';

@@ -1,6 +1,6 @@
 /** JSON that is given as text. */
 import { expect, it } from 'vitest';
-import { parseJson } from '../../../src/connectors/json-text.ts';
+import { parseJson } from '../../../src/services/json-text.ts';
 
 it.each([
   ['', 'line 1, column 1: value expected'],
