@@ -63,6 +63,7 @@ export const RULES: readonly Rule[] = [
   { from: 'src/services/silence.ts', to: [] },
   { from: 'src/services/short-id.ts', to: [] },
   { from: 'src/services/post-print.ts', to: ['src/domain/'] },
+  { from: 'src/services/json-text.ts', to: ['src/domain/'] },
   { from: 'src/services/fence.ts', to: ['src/domain/', 'src/services/ports.ts'] },
   {
     from: 'src/services/credential.ts',
