@@ -47,7 +47,18 @@ it('a cluster set up by an earlier release delivers its pending posts with its o
   const [alice, bob] = [await connect('alice'), await connect('bob')];
   await until(() => alice.post({ channel: 'team.plan', text: 'plan 3', id: '3' }), 'CHAT has a leader', 90_000);
 
-  const standby = ws.start(['deliver', '--standby'], { cwd: join(ws.folder, 'standby') });
+  // The store has format 1, which only `up` converts.
+  const startStandby = () => ws.start(['deliver', '--standby'], { cwd: join(ws.folder, 'standby') });
+  const early = startStandby();
+  expect([(await early.ended).code, early.stderr()]).toEqual([1, expect.stringContaining('run "cotal up"')]);
+  renameSync(join(ws.folder, 'mesh', '.cotal'), join(ws.root, '.cotal'));
+  const up = async (...flags: string[]) => {
+    const { code, stderr } = await ws.run(['up', '--detach', ...flags]);
+    expect([code, stderr]).toEqual([0, expect.not.stringContaining('rebuild')]);
+  };
+  await up('--no-delivery', '--no-manager');
+
+  const standby = startStandby();
   const texts = [];
   for await (const post of bob.read({ limit: 3, idleMs: 90_000 })) {
     texts.push(textOf(post.message));
@@ -57,9 +68,7 @@ it('a cluster set up by an earlier release delivers its pending posts with its o
   standby.kill('SIGTERM');
   expect((await standby.ended).code).toBe(0);
 
-  renameSync(join(ws.folder, 'mesh', '.cotal'), join(ws.root, '.cotal'));
-  const up = await ws.run(['up', '--detach']);
-  expect([up.code, up.stderr]).toEqual([0, expect.not.stringContaining('rebuild')]);
+  await up();
   expect((await ws.run(['doctor'])).stdout).toMatch(/store\.layout.*up to date/);
   expect((await ws.run(['members', 'team.plan', '--json'])).json().durable).toEqual(['local.bob']);
 });
