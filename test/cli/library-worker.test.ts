@@ -301,7 +301,7 @@ it('a bad option is refused by its name, before a post is taken', async () => {
     [
       connect,
       {
-        timeoutMs: [...waits, 0, 2 ** 31],
+        timeoutMs: [...waits, 0, 2 ** 31, '5000'],
         preferDurableMs: waits,
         remembered: [Number.NaN, -1],
         watch: [{ urgentMs: Number.NaN }],
@@ -321,7 +321,7 @@ it('a bad option is refused by its name, before a post is taken', async () => {
   }
   expect(clerk.standings()).toEqual([]);
   expect((await clerk.take({ limit: 0, waitMs: -5 })).posts).toEqual([]);
-  expect((await clerk.take({ limit: '1', waitMs: Number.POSITIVE_INFINITY })).posts).toMatchObject([{ attempt: 1 }]);
+  expect((await clerk.take({ limit: 1, waitMs: Number.POSITIVE_INFINITY })).posts).toMatchObject([{ attempt: 1 }]);
 });
 
 /** Holds back each request of this kind to the daemon until `mayGo` resolves. */
@@ -376,7 +376,7 @@ it('a cancel right after a restart withdraws a job that was taken while no daemo
   await untilHandedOff(clerk, 1);
   await mesh.ws.run(['down', 'delivery']);
   const cancelled = Promise.withResolvers();
-  delayRequests('checkCopy', () => cancelled.promise);
+  delayRequests('checkCopies', () => cancelled.promise);
   const handler = vi.fn(({ signal }) => once(signal, 'abort').then(() => {}));
   const onOutcome = vi.fn();
   const worker = await mesh.connect(added);

@@ -52,7 +52,7 @@ class OwnDaemon {
         return { left: true, dropped: 0 };
       case 'listMemberships':
         await this.held;
-        return { memberships: row === undefined ? [] : [row] };
+        return { memberships: row === undefined ? [] : [{ ...row, ageMs: 0 }] };
       default:
         return { pending: 0, handedOff: 0, oldestAgeMs: null, givenUp: 0 };
     }

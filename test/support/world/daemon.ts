@@ -3,7 +3,6 @@
 import { type Actor, createActor } from 'xstate';
 import { releaseLimit } from '../../../src/domain/daemon/lease.ts';
 import { numbers as defaults, type Numbers } from '../../../src/domain/daemon/numbers.ts';
-import { FORMAT } from '../../../src/domain/wire/format.ts';
 import type { ConnectionFact } from '../../../src/machines/daemon/broker-watch.machine.ts';
 import type { systemMachine } from '../../../src/machines/daemon/system.machine.ts';
 import type { TimerWriterFact } from '../../../src/machines/timers/timer-writer.machine.ts';
@@ -174,7 +173,6 @@ export class MemoryDaemon {
         writerIdentity: `local.delivery/${incarnation}`,
         window: this.#numbers.windowSize,
         batchSize: this.#numbers.batchSize,
-        format: () => FORMAT,
         scanFrom: this.#numbers.inventoryFrom,
         numbers: this.#numbers,
         quota: this.#numbers.quota,
