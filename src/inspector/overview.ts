@@ -1,4 +1,5 @@
 /** Collects the figures of the overview page. Nothing is read unless a page asks. */
+import type { AnyMachineSnapshot } from 'xstate';
 import type { Overview, RankingAnswer, StoreRoom } from '../domain/inspector/overview.ts';
 import { shownName, shownText } from '../domain/inspector/show.ts';
 import { sizeText } from '../domain/sizes.ts';
@@ -12,15 +13,18 @@ const MACHINES: ReadonlySet<string> = new Set(['daemon', 'lease', 'broker-watch'
 export function overviewOf(tap: Tap, exhibit: Exhibit | undefined): Overview {
   const counts = Object.entries(exhibit?.counts() ?? {});
   const total = (name: string) => counts.reduce((sum, [key, n]) => (key.split('{')[0] === name ? sum + n : sum), 0);
-  const machines = [...tap.live()].flatMap(({ machine = '', session }) => {
+  // A manager in the same process has a lease of its own.
+  const actors = [...tap.live()].filter(({ parent = '' }) => tap.actor(parent)?.machine !== 'manager');
+  const machines = actors.flatMap(({ machine = '', session }) => {
     const now = MACHINES.has(machine) ? tap.snapshotOf(session) : undefined;
-    return now === undefined ? [] : [[machine, { states: leavesOf(now.value), tags: [...now.tags] }]];
+    return now === undefined ? [] : [[machine, { session, states: leavesOf(now.value), tags: [...now.tags] }]];
   });
+  const lease = actors.find(({ machine }) => machine === 'lease');
   const why = exhibit?.why?.();
   return {
     at: Date.now(),
     ready: (exhibit?.delivers?.() ?? exhibit?.ready()) === true,
-    standsBy: standsBy(tap),
+    standsBy: standsBy(lease && tap.snapshotOf(lease.session)),
     why: why && shownText(why),
     posts: total('posts.settled'),
     confirmations: total('copies.settled'),
@@ -30,10 +34,8 @@ export function overviewOf(tap: Tap, exhibit: Exhibit | undefined): Overview {
 }
 
 /** A standby asks for the lease every second, and still stands by while it does. */
-function standsBy(tap: Tap): boolean {
-  const lease = [...tap.live()].find(({ machine }) => machine === 'lease');
-  const now = lease && tap.snapshotOf(lease.session);
-  return Boolean(now?.context.waitsFor && (now.matches('Waiting') || now.matches({ Claiming: 'Wanted' })));
+function standsBy(lease: AnyMachineSnapshot | undefined): boolean {
+  return Boolean(lease?.context.waitsFor && (lease.matches('Waiting') || lease.matches({ Claiming: 'Wanted' })));
 }
 
 export async function membersOf(exhibit: Exhibit | undefined, search: string): Promise<RankingAnswer> {
@@ -58,7 +60,7 @@ export async function roomOf(exhibit: Exhibit | undefined): Promise<StoreRoom | 
   if (notice === undefined) return { level: undefined, words: `${sizeText(used)} stored, no limit` };
   if (notice.level === 'full') {
     const refusal = { what: refusedPosts(notice.largest), why: describeRoom(notice) };
-    // With a cause, it is not the stored posts that take the room.
+    // A notice has a cause if something other than the stored posts takes the room.
     return { level: 'full', words: `${notice.cause ? '' : 'full, '}${sizeText(used)} stored`, refusal };
   }
   const left = `${sizeText(Math.max(0, notice.capacity - used))} left`;

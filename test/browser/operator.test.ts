@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
+import { openManager } from '../../src/embedding/open-manager.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
@@ -152,7 +153,7 @@ it('a focused control keeps its keys, the browser keeps Alt+←, and elsewhere S
   await picture('8-keys');
   await page.press('#tree [data-actor=lease]', 'Space');
   expect([await textOf('#title'), await textOf('#pause')]).toEqual(['lease', 'Pause']);
-  // Chromium without a window has no shortcuts, so only the key's way to it can be checked.
+  // Playwright's keys trigger no shortcut of the browser, so this checks that the page leaves the key alone.
   await page.evaluate("addEventListener('keydown', (event) => { window.isSwallowed = event.defaultPrevented; })");
   await page.keyboard.press('Alt+ArrowLeft');
   expect([await page.evaluate('isSwallowed'), await textOf('#pause')]).toEqual([false, 'Pause']);
@@ -172,6 +173,20 @@ it('a healthy standby says that it stands by', async () => {
   await shows('#lease-status', /held by another daemon/);
   await shows('#verdict .good', /^Standing by$/);
   await picture('5-standby');
+});
+
+it('an embedded daemon stands by, with its own lease, while the manager beside it serves', async () => {
+  await cotal('down manager');
+  const host = await openManager({ root: ws.root, daemon: true, inspectorPort: 0, signals: false });
+  onTestFinished(() => host.stop());
+  const other = async () => [await addressOf('delivery')].find((url) => url !== daemon);
+  await open(`${await until(other, 'the address of the program', WAIT_MS)}#manager`);
+  await shows('#standing', /Serving/);
+  await page.click('#overview-tab');
+  await shows('#lease-status', /held by another daemon/);
+  expect(await textOf('#verdict h1')).toBe('Standing by');
+  await page.click('#lease-status');
+  await shows('#standing', /^Waiting$/);
 });
 
 it('after the daemon has stopped, its chart shows the end, another chart says why it is missing, and no reason is false', async () => {

@@ -13,7 +13,9 @@ export interface Overview {
   readonly confirmations: number;
   readonly credentialExpiresAt: number | undefined;
   /** The daemon and the machines that it depends on, as far as they run. */
-  readonly machines: Readonly<Record<string, { readonly states: string[]; readonly tags: string[] }>>;
+  readonly machines: Readonly<
+    Record<string, { readonly session: string; readonly states: string[]; readonly tags: string[] }>
+  >;
 }
 
 /** Whose turn it is to work for a member (`member-state.ts`). */

@@ -80,4 +80,7 @@ export function drawOverview(overview, end, room) {
     const [kind, words] = statusOf(overview, machine);
     update(the(`${machine}-status`, HTMLElement), [make('strong', `status ${kind}`, words)]);
   }
+  // `#lease` alone could open the lease of a manager in the same process.
+  const lease = overview?.machines.lease;
+  if (lease !== undefined) the('lease-card', HTMLAnchorElement).hash = `lease/${lease.session}`;
 }
