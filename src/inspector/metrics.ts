@@ -24,10 +24,10 @@ export interface Exhibit {
   counts(): Readonly<Record<string, number>>;
   /** Whether the process does its job. */
   ready(): boolean;
-  /** Whether its daemon does, if the process has other parts too. */
-  delivers?(): boolean;
   /** Why it does not, if that is known. */
   why?(): string | undefined;
+  /** Whether the daemon alone is ready, in a process that also runs a manager. */
+  delivers?(): boolean;
   /** Whether its root actor still runs. */
   alive(): boolean;
   stalledMs(): number;

@@ -43,7 +43,7 @@ function listen() {
   socket.addEventListener('message', ({ data }) => {
     isClosed = false;
     for (const frame of JSON.parse(data)) history.hear(frame);
-    // It shows how the daemon has ended, and cannot be loaded any more by then.
+    // Load the daemon's chart now: it shows how the daemon has ended, and by then no chart can be loaded.
     if (history.hello?.process === 'delivery') void chartOf('daemon');
     // The overview is redrawn when its own figures arrive.
     if (isDue || !the('overview-view', HTMLElement).hidden) return;
@@ -92,7 +92,7 @@ function draw() {
   const isLive = !isClosed && overview !== undefined;
   const isOverview = view() === 'overview';
   document.body.classList.toggle('gone', !isLive);
-  // A page that has had a place was not turned away.
+  // The limit can only be the reason if this page has never been connected.
   const unlinked = hello === undefined ? 'not connected: at most 8 pages can watch' : 'not connected';
   Object.assign(the('link', HTMLElement), {
     textContent: isLive ? 'live' : overview ? unlinked : 'the process has gone, or does not answer',

@@ -17,14 +17,14 @@ import type { PeriodParts } from '../period-parts.ts';
 type Ages = readonly { readonly agent: string; readonly ageMs: number }[];
 type Tallies = readonly { readonly agent: string; readonly count: number }[];
 
-/** Each list of ages has that of an agent's oldest such post, the oldest first. */
+/** An age is that of an agent's oldest such post. Lists of ages have the oldest first. */
 export interface Waiting {
   readonly posts: Ages;
   /** Direct posts, of the agents that have no connected reader. */
   readonly unattended: Ages;
   /** Posts that a worker cannot settle; their age is that of the stall. */
   readonly stalled: Ages;
-  /** Of the agents that have any, with replies and notices. */
+  /** How many posts each agent has, replies and notices included. Agents with none are left out. */
   readonly pending: Tallies;
   readonly parked: Tallies;
 }
