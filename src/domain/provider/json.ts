@@ -17,7 +17,7 @@ const isWithin = (depth: number, value: unknown): boolean =>
   value === null ||
   (depth > 0 && Object.values(value).every((inner) => isWithin(depth - 1, inner)));
 
-/** Limits the depth of new input. No later check runs on a deeper value, on which it could overflow the stack. */
+/** Limits the depth of new input. A deeper value skips the schema's later checks, which could overflow the stack. */
 export const shallow = <T extends z.ZodType>(schema: T): T =>
   schema.refine((value) => isWithin(MAX_DEPTH, value), {
     error: `must be nested at most ${MAX_DEPTH} deep`,

@@ -24,7 +24,8 @@ const creation = z.strictObject({
   type: name.default('agent'),
   metadata: metadata.optional(),
   persona: persona.optional(),
-  skills: small(shallow(z.array(object))).optional(),
+  // The size is checked before the items, because each wrong item takes time and memory.
+  skills: small(shallow(z.unknown())).pipe(z.array(object)).optional(),
   capabilities: metadata.optional(),
   auto_join_general: z.boolean().optional(),
 });

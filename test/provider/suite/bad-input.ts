@@ -118,6 +118,16 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await unchanged(before);
     });
 
+    it('the hosted server refuses a huge list of skills for its size, before it checks each item', async () => {
+      const { before } = await ready();
+      const headers = { authorization: `Bearer ${site.key}` };
+      const body = JSON.stringify({ name: 'Eve', skills: Array(500_000).fill(1) });
+      const answer = await fetch(`${stage.url}/v1/agents`, { method: 'POST', headers, body });
+      const error = { message: 'skills: must be at most 16384 bytes' };
+      expect([answer.status, await answer.json()]).toMatchObject([400, { error }]);
+      await unchanged(before);
+    });
+
     const mistaken = [
       [
         'to remove an agent whose name and id do not match',
