@@ -55,10 +55,12 @@ export function withheldNow(
   return [...now];
 }
 
+/** @param settled Entries that are settled whatever the mark says, unless their sequence was assigned again since. */
 export function planLane(
   entries: readonly PlannedEntry[],
   copied: ReadonlySet<number>,
   mark: { handedTo: number; storedAt: number; withheld?: Withheld | undefined },
+  settled?: ReadonlySet<number>,
 ): LanePlan {
   const newer = entries.find(
     ({ seq, storedAt }) => seq <= mark.handedTo && storedAt > mark.storedAt && !copied.has(seq),
@@ -68,6 +70,7 @@ export function planLane(
   for (const entry of entries) {
     const { seq } = entry;
     if (copied.has(seq)) plan.awaiting.push(seq);
+    else if (settled?.has(seq) && entry.storedAt <= mark.storedAt) plan.settled.push(seq);
     else if (seq > handedTo || isWithheld(mark.withheld ?? [], entry)) plan.waiting.push(seq);
     else plan.settled.push(seq);
   }

@@ -100,3 +100,34 @@ it('false alarms beside a busy member repeat no post', async () => {
   expect(got).toEqual(sent);
   expect(running.journal.names()).not.toContain('copies.damaged');
 }, 300_000);
+
+it('a recovery from damage does not repeat the posts that the daemon has seen confirmed', async () => {
+  const { mesh, running, connection, sender, bob } = await surveyed(100);
+  await bob.join('busy');
+  let last = 0;
+  for (const text of POSTS) last = await sender.post('busy', { text });
+  await until(() => hasMark(mesh, connection, bob.member, last), running.state, PATIENCE_MS);
+  const got = [];
+  const take = async (most) => {
+    const taken = await bob.take(most, 500);
+    await Promise.all(taken.map(({ message }) => message.ackAck()));
+    got.push(...taken.map(({ text }) => text));
+  };
+  await until(() => take(5).then(() => got.length > 0), running.state, PATIENCE_MS);
+
+  // The broker counts copies that it cannot read, as it does after it has cut a file off.
+  const { subjects } = StreamStore.prototype;
+  const counting = vi.spyOn(StreamStore.prototype, 'subjects').mockImplementation(async function (filter) {
+    const read = await subjects.call(this, filter);
+    if (!filter.includes('.dlv.')) return read;
+    return { ...read, subjects: new Map([...read.subjects].map(([subject, count]) => [subject, count + 10])) };
+  });
+  onTestFinished(() => counting.mockRestore());
+  await until(() => running.journal.names().includes('copies.damaged'), running.state, PATIENCE_MS);
+  counting.mockRestore();
+
+  last = await sender.post('busy', { text: 'last' });
+  await until(() => hasMark(mesh, connection, bob.member, last), running.state, PATIENCE_MS);
+  await until(() => take(100).then(() => got.includes('last')), running.state, PATIENCE_MS);
+  expect(got).toEqual([...POSTS, 'last']);
+}, 240_000);

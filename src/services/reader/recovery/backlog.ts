@@ -15,6 +15,8 @@ export interface Backlog {
   readonly entries: readonly PlannedEntry[];
   /** Whether the entry of this sequence is one that is missing for that reason. */
   readonly isMatched?: (seq: number) => boolean;
+  /** The entries that the reader knew to be settled. Set only if a copy is damaged, because the mark is then ignored. */
+  readonly settled?: ReadonlySet<number> | undefined;
   /** The foreign messages among them. */
   readonly foreign: readonly HeldEntry[];
   /** Everything of the member up to this sequence was read … */
@@ -48,10 +50,12 @@ export async function readBacklog(
   if (held.damaged) ports.journal.tell('copies.damaged', { member: key });
   // Any entry without a readable copy may be that of the damaged one, so none counts as handed off.
   const mark = held.damaged ? { ...marked.mark, handedTo: 0 } : marked.mark;
-  const upTo = handedUpTo(mark, held.copies);
+  const upTo = handedUpTo(marked.mark, held.copies);
   const entries: PlannedEntry[] = [];
   const foreign: HeldEntry[] = [];
-  const found = { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign };
+  // Later recoveries find the same damage again, and must not repeat the posts that were confirmed in between.
+  const settled = held.damaged ? new Set(state.lastSettled.all) : undefined;
+  const found = { copies: held.copies, mark, markedAt: marked.storedAt, entries, settled, foreign };
   const [first = 0] = state.upcoming.seqs;
   if (first > upTo && held.damaged !== true && (await hasCompleteList(ports.entries, state)))
     return { ...found, scannedTo: first - 1, more: true, isListProven: true };

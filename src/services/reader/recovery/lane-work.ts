@@ -57,7 +57,8 @@ export async function recover(ports: LanePorts, state: MemberState) {
   const copies = all.filter(({ entrySeq, post }) =>
     posts.has(entrySeq) ? (posts.get(entrySeq) ?? post) === post : backlog.isMatched?.(entrySeq),
   );
-  const plan = planLane(entries, new Set(copies.map((copy) => copy.entrySeq)), { ...mark, storedAt: markedAt });
+  const copied = new Set(copies.map((copy) => copy.entrySeq));
+  const plan = planLane(entries, copied, { ...mark, storedAt: markedAt }, backlog.settled);
   if (plan.handedTo < mark.handedTo) journal.tell('lane.mark-ahead', { member: key, seq: plan.handedTo + 1 });
   const access = await Access.read(rows, member, all.map(postRefOf));
   if (access === 'silent') return SILENT;
