@@ -14,7 +14,7 @@ const computer = new Computer();
 const { ws, home, shell, succeed } = computer;
 
 async function configure({ name, language, file, settings }: Application, hasEntry: boolean): Promise<void> {
-  const pattern = language ? `^\`\`\`${language}\n(.*?)^\`\`\`` : `^(${name} mcp add [^\n]*)`;
+  const pattern = language ? `^\`\`\`${language}\n(.*?)^\`\`\`` : `^(${name} mcp add-json [^\n]*)`;
   const [, printed] = new RegExp(pattern, 'ms').exec(page) ?? [];
   const entry = printed.replace('/path/to/cotal', COTAL).replace('/path/to/workspace', ws.root);
   const path = join(home, file);
