@@ -125,7 +125,7 @@ it('a cancel ends a running job and its ask, removes a queued and a parked one, 
   await until(() => !runs(pid), 'the run goes on');
 
   for (const id of ['queued', 'parked', 'running']) {
-    expect(await failure(ann.ask({ ...job(id), text: 'again' }))).toMatchObject({ facts: { outcome: 'gone' } });
+    expect(await failure(ann.ask(job(id)))).toMatchObject({ facts: { outcome: 'gone' } });
   }
   finish('other', 'echo still');
   await becomes(cat, job('running'), 'answered');
@@ -198,7 +198,7 @@ it('in a race with the answer, a reply counts whenever it comes, and every other
     expect(state === 'answered' || (state === 'gone' && cancelled), state).toBe(true);
     if (n < 2) expect(isAnswered).toBe(n === 0);
     expect((await ida.job(job)).state).toBe(isAnswered ? 'answered' : 'gone');
-    const again = await ida.ask({ ...job, text: 'again' }).then(textOf, (error) => error.facts.outcome);
+    const again = await ida.ask({ ...job, text: 'quick' }).then(textOf, (error) => error.facts.outcome);
     expect(again).toBe(isAnswered ? job.id : 'gone');
   }
   await read.end();
