@@ -7,10 +7,8 @@ import { McpAsk } from '../../src/connectors/mcp/ask.ts';
 import { writeSessionFile } from '../../src/connectors/session/session-file.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
-import { listenAs } from '../support/listener.ts';
 import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
 
 const QUOTA = 40;
 const mesh = new RunningMesh(['--quota', String(QUOTA)]);
@@ -199,21 +197,12 @@ it('any server answers a direct post by its id alone, and guesses no channel', a
   await untilConfirmed(agent, 1);
 });
 
-it('a reply to a reply is warned of unless its recipient is listening', async () => {
+it('a reply to a reply that no worker has made reaches its sender', async () => {
   const { lead, fetch, call } = await team('thanks', plain);
-  const thank = async (id: string) => {
-    await lead.post({ to: 'thanks', id, replyTo: 'earlier', text: 'done' });
-    await fetch();
-    return (await call('post', { reply_to: id, text: 'thank you' })).warnings;
-  };
-  expect(await thank('first')).toEqual([expect.stringContaining('context_id')]);
-  const { remarks } = listenAs(lead);
-  await until(() => remarks[0], 'the lead listens');
-  await until(
-    async () => (await call('ask', { to: 'thanks_lead', text: '?', wait_seconds: 0 })).listening,
-    'listening',
-  );
-  expect(await thank('second')).toBeUndefined();
+  await lead.post({ to: 'thanks', id: 'first', replyTo: 'earlier', text: 'done' });
+  await fetch();
+  expect(await call('post', { reply_to: 'first', text: 'thank you' })).not.toHaveProperty('warnings');
+  expect((await lead.history('to.thanks_lead')).items).toMatchObject([{ msg: { replyTo: 'first' } }]);
 });
 
 it('near the quota, a read of the addressed posts gives the number of the others', async () => {
