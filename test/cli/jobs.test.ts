@@ -152,7 +152,7 @@ it('members, pending, status and the gauges tell connected from away, and runnin
   const url = /http:\/\/[\d.:]+/.exec(mesh.ws.log())?.[0];
   const named = (agents: string[]) => {
     const read = async () =>
-      (await (await fetch(`${url}/metrics`)).text()).match(/^plane3_\w+\{agent="local.(boss|pool)"/gm);
+      (await (await fetch(`${url}/metrics`)).text()).match(/^plane3_\w+_age_seconds\{agent="local.(boss|pool)"/gm);
     return until(async () => String((await read()) ?? []) === String(agents), read);
   };
   // Agents that have waited for longer must not hide it.

@@ -82,5 +82,5 @@ export function drawOverview(overview, end, room) {
   }
   // `#lease` alone could open the lease of a manager in the same process.
   const lease = overview?.machines.lease;
-  if (lease !== undefined) the('lease-card', HTMLAnchorElement).hash = `lease/${lease.session}`;
+  if (lease !== undefined) the('lease-card', HTMLElement).setAttribute('href', `#lease/${lease.session}`);
 }
