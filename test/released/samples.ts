@@ -25,6 +25,7 @@ export const RELEASES = [
   '5aa8d62',
   '071d846',
   '057445d',
+  '3d30855',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
