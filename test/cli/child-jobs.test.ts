@@ -59,7 +59,7 @@ it('a planner that was killed pays for no question twice, and a reworded one nev
   await first.ended;
   await expireDeliveries({ root: ws.root, url: mesh.url }, planner.member);
   startWorker(planner.name, `${ask} world; ${ask} Asia; ${ask} world --id again`);
-  expect(textOf(await answer)).toBe('re world\nre Asia\nre world');
+  expect(textOf(await answer)).toBe('re world\nre Asia\nre world\n');
   expect(expert.runs).toEqual(['world', 'Europe', 'Asia', 'world']);
 }, 300_000);
 

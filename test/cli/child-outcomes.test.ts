@@ -133,7 +133,7 @@ it('a script waits again as its error advises, and may still name a step after i
   const answer = user.ask({ to: top.name, text: 'plan' });
   await ws.said(worker, 'exit 124\n', 120_000);
   slow.serve(echo);
-  expect(textOf(await answer)).toBe('re think\nre more');
+  expect(textOf(await answer)).toBe('re think\nre more\n');
   expect(slow.runs).toEqual(['think', 'more']);
 });
 

@@ -55,7 +55,7 @@ it.each(['--root', 'an exported file'])(
     const worker = ws.start(words, { cwd, env: { PATH: `${dirname(COTAL)}:${process.env.PATH}` } });
     onTestFinished(() => worker.kill('SIGKILL'));
     expert.serve(echo);
-    expect(await user.ask({ to: planner.name, text: 'plan' }).then(textOf, worker.stderr)).toBe('re one\nre two');
+    expect(await user.ask({ to: planner.name, text: 'plan' }).then(textOf, worker.stderr)).toBe('re one\nre two\n');
   },
 );
 

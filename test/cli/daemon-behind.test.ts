@@ -23,7 +23,7 @@ it('an empty inbox says that the daemon is behind, on stderr and in the note of 
   await cotal.run('post', '--to', 'bob', 'hello', '--as', 'ann');
 
   const behind = expect.stringContaining('the delivery daemon is behind');
-  const reads = [['--confirm'], ['--no-confirm'], ['--addressed']].map((flags) =>
+  const reads = [['--confirm'], ['--no-confirm'], ['--addressed', '--no-confirm']].map((flags) =>
     cotal.run('inbox', '--as', 'bob', ...flags),
   );
   for (const read of await Promise.all(reads)) expect(read).toMatchObject({ ...empty, stderr: behind });

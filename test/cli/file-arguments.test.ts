@@ -194,7 +194,7 @@ describe('cotal provider', () => {
       response.writeHead(server.status).end();
     });
     await new Promise((resolve) => http.listen(0, '127.0.0.1', resolve));
-    const command = `cotal provider --url ws://127.0.0.1:${http.address().port} --node-id n1 --agent Ann`;
+    const command = `cotal provider --url ws://127.0.0.1:${http.address().port} --node-id n1 --agent Ann --confirm`;
     const quick = 'COTAL_PROVIDER_BACKOFF_MS=20 COTAL_PROVIDER_BACKOFF_LIMIT_MS=20';
     const ended = bash(`echo $$ > pid; ${quick} exec ${command} ${options}`);
     const stop = (signal = 'SIGTERM') => {

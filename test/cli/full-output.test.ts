@@ -38,11 +38,11 @@ it('cotal inbox fails without confirming a post that did not fit on the output d
   await cotal.run('join', 'team', '--as', 'bob');
   const text = 'x'.repeat(20_000);
   expect((await cotal.run('post', 'team', text, '--as', 'alice')).code).toBe(0);
-  const inbox = ['inbox', '--as', 'bob', '--wait', '30000', '--json'];
+  const inbox = ['inbox', '--as', 'bob', '--wait', '30000', '--json', '--confirm'];
   const written = run('sh', ['-c', 'exec "$0" "$@" > disk/posts', COTAL, ...inbox], {
     cwd: mesh.root,
     env: { ...process.env, ...cotal.env },
   });
   await expect(written).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining('ENOSPC') });
-  expect((await cotal.run(...inbox, '--confirm')).json()).toMatchObject([{ parts: [{ text }] }]);
+  expect((await cotal.run(...inbox)).json()).toMatchObject([{ parts: [{ text }] }]);
 });

@@ -32,27 +32,32 @@ async function member(name: string, posts: number): Promise<{ agent: Agent; post
   return { agent, post };
 }
 
-it('into a pipe or a socket, cotal inbox confirms only with --confirm, and refuses a program that has not chosen', async () => {
+it('into a pipe, a socket or a file, cotal inbox is refused without --confirm or --no-confirm', async () => {
   const { agent } = await member('piped', 2);
-  const advice = expect.stringMatching(/stay pending.*repeat the command with --confirm/);
-  const [pipe, socket] = [await ws.shell('cotal inbox --as piped | grep 2$'), await ws.run(['inbox', '--as', 'piped'])];
-  expect([pipe.code, printed(pipe.stdout), pipe.stderr]).toEqual([0, ['2'], advice]);
-  expect([socket.code, printed(socket.stdout), socket.stderr]).toEqual([0, ['1', '2'], advice]);
-  for (const flags of [['--json'], ['--follow'], ['--wait', '0'], ['--limit', '1']]) {
-    const { code, stdout, stderr } = await ws.run(['inbox', '--as', 'piped', ...flags]);
-    expect([code, printed(stdout)]).toEqual([64, []]);
-    expect(stdout + stderr).toMatch(/--confirm.*--no-confirm.*cotal work/);
-  }
+  const refusal = { code: 64, stdout: '', stderr: expect.stringMatching(/--confirm.*--no-confirm.*cotal work/) };
+  expect(await ws.run(['inbox', '--as', 'piped'])).toMatchObject(refusal);
+  expect(await ws.shell('cotal inbox --as piped >saved')).toMatchObject(refusal);
+  expect(await ws.shell('cotal inbox --as piped | cat')).toMatchObject({ ...refusal, code: 0 });
+  expect(await agent.deliveredCount()).toBe(0);
   expect((await agent.pendingCount()).pending).toBe(2);
   expect(await ws.shell('cotal inbox --as piped --confirm | grep -c .')).toMatchObject({ stdout: '2\n', stderr: '' });
-  expect(await ws.run(['inbox', '--as', 'piped'])).toMatchObject({ code: 0, stdout: 'no new posts\n', stderr: '' });
+  expect(await look('piped')).toMatchObject({ code: 0, stdout: 'no new posts\n', stderr: '' });
 });
 
-it('into a terminal or a file, cotal inbox confirms without a flag', async () => {
-  const { agent } = await member('filed', 2);
-  expect(printed((await ws.shell('cotal inbox --as filed --limit 1 >saved; cat saved')).stdout)).toEqual(['1']);
-  expect((await ws.terminal('cotal inbox --as filed').ended).code).toBe(0);
+it('into a terminal, cotal inbox confirms without a flag', async () => {
+  const { agent } = await member('seen', 2);
+  expect((await ws.terminal('cotal inbox --as seen').ended).code).toBe(0);
   await until(async () => (await agent.pendingCount()).pending === 0, 'a post is still pending');
+});
+
+it('cotal inbox --no-confirm marks a post that another reader may have', async () => {
+  const { agent } = await member('busy', 2);
+  await agent.take({ limit: 1 });
+  expect((await look('busy')).stdout.split('\n')).toEqual([
+    expect.stringMatching(/^team.busy #\d+ \(another reader may have it\) local.to_busy: 1$/),
+    expect.stringMatching(/^team.busy #\d+ local.to_busy: 2$/),
+    '',
+  ]);
 });
 
 it('cotal inbox --no-confirm prints all pending posts without changing their order or their attempt counts', async () => {
@@ -100,7 +105,7 @@ it('an agent with a fast clock does not rejoin a channel that it left from anoth
     ws.run([...words, '--as', file], { env: clockOffBy(20_000), cwd: ws.folder });
   expect((await away('join', 'team.clock')).stdout).toContain('(durable)');
   await agent.leave('team.clock');
-  expect(await away('inbox')).toMatchObject({ code: 0 });
+  expect(await away('inbox', '--confirm')).toMatchObject({ code: 0 });
   expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
 });
 

@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { textOf } from '../../src/client/client.ts';
 import { offices } from '../support/office.ts';
 
 const { office, cotal, mesh } = offices();
@@ -16,6 +17,36 @@ it('a text that ends in a line end reaches a command, and comes back to ask, byt
     expect((await cotal(['ask', '--to', to, '--file', file, '--as', from]).ended).stdout).toBe(text);
   }
   await worker.ended;
+});
+
+it('a text of several lines keeps its last LF, from a file or a command, and a single line loses it', async () => {
+  const { from, to, boss, clerk } = await office();
+  const [file, patch] = [join(mesh().root, 'fix.patch'), '-old\n+new\n'];
+  for (const [content, text] of [
+    [patch, patch],
+    ['yes\n', 'yes'],
+  ]) {
+    writeFileSync(file, content);
+    await cotal(['post', '--to', to, '--file', file, '--as', from]).ended;
+    const shown = await cotal(['inbox', '--as', to, '--no-confirm', '--wait', '30s']).ended;
+    expect(shown.stdout).toMatch(/(\+new|yes)\n$/);
+    for await (const post of clerk.read({ follow: true, limit: 1 })) {
+      expect(textOf(post.message)).toBe(text);
+      await post.confirm();
+    }
+    const worker = cotal(['work', '--as', to, '--reply', '--limit', '1', '--', 'cat', file]);
+    expect(textOf(await boss.ask({ to, text: 'print it' }))).toBe(text);
+    await worker.ended;
+  }
+});
+
+it('a question is a repeat if it differs only in a last line end', async () => {
+  const { to, boss, clerk } = await office();
+  const worker = clerk.work(() => 'done', { limit: 1 });
+  for (const text of ['a\nb', 'a\nb\n', 'a\nb\r\n'])
+    expect(textOf(await boss.ask({ to, id: 'once', text }))).toBe('done');
+  await expect(boss.ask({ to, id: 'once', text: 'a\nb\n\n' })).rejects.toMatchObject({ code: 'ask.used-id' });
+  await worker;
 });
 
 it('a question is parked if its handler’s reply may not be posted, unless it is for another agent', async () => {

@@ -54,7 +54,7 @@ it.each([
   await expect(connectAgent({ creds: pasted() })).rejects.toThrow('damaged');
 });
 
-it.each(['inbox', 'listen', 'work -- true'])('cotal %s names the damaged file by its path', async (words) => {
+it.each(['inbox --confirm', 'listen', 'work -- true'])('cotal %s names the damaged file by its path', async (words) => {
   writeFileSync(file, text.slice(0, -100));
   const [command, ...rest] = words.split(' ');
   const { code, stderr } = await ws.run([command, '--as', file, ...rest], { cwd: ws.folder });

@@ -15,6 +15,7 @@ import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { until as untilIn } from '../support/until.ts';
+import { Workstation } from '../support/workstation.ts';
 
 reuseProcess();
 
@@ -250,6 +251,7 @@ describe('cotal provider', () => {
       'n2',
       '--agent',
       'Bob',
+      '--confirm',
       '--inspect',
       '--json',
     );
@@ -279,12 +281,38 @@ describe('cotal provider', () => {
     expect(ended.stdout + ended.stderr).not.toContain(plane.key);
   });
 
+  it('cotal provider --agent needs --confirm unless stdout is a terminal', async () => {
+    const plane = await openPlane();
+    const ws = new Workstation({ COTAL_WORKSPACE_KEY: plane.key });
+    onTestFinished(async () => void (await ws.dispose()));
+    const line = `cotal provider --url ${plane.url} --node-id n4 --agent Bea --json`;
+    for (const output of ['', '>saved']) {
+      const ran = await ws.shell(`timeout 20 ${line} ${output}`);
+      expect([ran.code, ran.stdout + ran.stderr]).toEqual([64, expect.stringMatching(/--confirm.*--map/)]);
+    }
+    expect(plane.agent('Bea')).toBeUndefined();
+    const watched = ws.terminal(line);
+    await until(() => plane.agent('Bea'), watched.stdout);
+    await plane.post('for a person');
+    await until(() => plane.agent('Bea')?.delivery_ack_seq === 1, watched.stdout);
+  });
+
   it('cotal provider keeps running when its health file cannot be written, and warns once', async () => {
     const plane = await openPlane();
     const withKey = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: plane.key } });
     const file = join(mesh.root, 'no-folder');
     writeFileSync(file, '');
-    const to = ['--url', plane.url, '--node-id', 'n3', '--agent', 'Cyd', '--health-file', join(file, 'health.json')];
+    const to = [
+      '--url',
+      plane.url,
+      '--node-id',
+      'n3',
+      '--agent',
+      'Cyd',
+      '--confirm',
+      '--health-file',
+      join(file, 'health.json'),
+    ];
     const link = withKey.start('provider', ...to, '--json');
     await until(() => plane.agent('Cyd'), 'the hosted agent is registered');
     await plane.post('to be printed all the same');
@@ -347,7 +375,7 @@ describe('cotal provider', () => {
     writeFileSync(file, 'nt_live_wrong\n');
     const env = { COTAL_PROVIDER_BACKOFF_MS: '10', COTAL_PROVIDER_TOKEN_REREADS: '1' };
     const quick = cotalOf(mesh, { env });
-    const args = ['--url', plane.url, '--node-id', 'n', '--agent', 'A', '--token-file', file];
+    const args = ['--url', plane.url, '--node-id', 'n', '--agent', 'A', '--confirm', '--token-file', file];
     const ran = await quick.run('provider', ...args, '--json');
     expect(ran.code).toBe(1);
     expect(ran.stderr).toContain('✗ provider: refused on node n: unauthorized');
@@ -359,7 +387,7 @@ describe('cotal provider', () => {
   it('cotal provider refuses a mistyped key and that of another workspace at a restart, and keeps its stored token', async () => {
     const plane = await openPlane();
     const other = (await cotal.run('hosted', 'workspace', 'add', 'other', '--db', plane.file, '--json')).last();
-    const words = ['provider', '--url', plane.url, '--node-id', 'kept', '--agent', 'Kim', '--json'];
+    const words = ['provider', '--url', plane.url, '--node-id', 'kept', '--agent', 'Kim', '--confirm', '--json'];
     const withKey = (key) => cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
     const right = withKey(plane.key);
     const first = right.start(...words);
@@ -389,7 +417,7 @@ describe('cotal provider', () => {
     const body = JSON.stringify({ node_id: 'lost', name: 'lost', kind: 'ws', role: 'broker', version: '1' });
     await fetch(`${url}/v1/nodes`, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body });
     const keyed = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
-    const ran = await keyed.run('provider', '--url', url, '--node-id', 'lost', '--agent', 'A');
+    const ran = await keyed.run('provider', '--url', url, '--node-id', 'lost', '--agent', 'A', '--confirm');
     expect(ran.code).toBe(1);
     expect(ran.stderr).toContain('POST /v1/nodes/lost/rotate-token');
     expect(ran.stderr).toContain('with a valid token');
@@ -397,7 +425,17 @@ describe('cotal provider', () => {
 
   it('cotal provider prints why the server makes no token, and asks for none', async () => {
     const plane = await openPlane();
-    const words = (node, ...more) => ['provider', '--url', plane.url, '--node-id', node, '--agent', 'Eva', ...more];
+    const words = (node, ...more) => [
+      'provider',
+      '--url',
+      plane.url,
+      '--node-id',
+      node,
+      '--agent',
+      'Eva',
+      '--confirm',
+      ...more,
+    ];
     const withKey = (key) => cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
     const keyed = withKey(plane.key);
     onTestFinished(() => keyed.dispose());
@@ -427,7 +465,16 @@ describe('cotal provider', () => {
       ['object', { text: 'no' }, ''],
     ]) {
       message = sent;
-      const { code, stderr } = await keyed.run('provider', '--url', url, '--node-id', node, '--agent', 'A');
+      const { code, stderr } = await keyed.run(
+        'provider',
+        '--url',
+        url,
+        '--node-id',
+        node,
+        '--agent',
+        'A',
+        '--confirm',
+      );
       expect(code).toBe(1);
       expect(stderr).toContain(
         `\n  the peer makes no token for this node: plan_limit${shown}\n  No message was lost.\n`,
@@ -483,7 +530,9 @@ describe('cotal hosted', () => {
     const plane = await openPlane(await serve(cotal, alias));
     const link = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: plane.key } });
     onTestFinished(() => link.dispose());
-    await ready(link.start('provider', '--url', plane.url, '--node-id', 'once', '--agent', 'Zoe', '--json'));
+    await ready(
+      link.start('provider', '--url', plane.url, '--node-id', 'once', '--agent', 'Zoe', '--confirm', '--json'),
+    );
     const database = new DatabaseSync(file, { timeout: 30_000 });
     onTestFinished(() => database.close());
     // A server that got as far as the migrations would fail on this one.
@@ -531,7 +580,17 @@ describe('cotal hosted', () => {
     const viewer = new WebSocket(`${page.replace('http', 'ws')}socket`);
     viewer.addEventListener('message', ({ data }) => frames.push(String(data)));
     const link = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
-    const node = ['provider', '--url', url.replace('http', 'ws'), '--node-id', 'seen', '--agent', 'Zoe', '--json'];
+    const node = [
+      'provider',
+      '--url',
+      url.replace('http', 'ws'),
+      '--node-id',
+      'seen',
+      '--agent',
+      'Zoe',
+      '--confirm',
+      '--json',
+    ];
     const linked = link.start(...node);
     const sees = (what: RegExp) =>
       until(
@@ -559,7 +618,7 @@ describe('cotal hosted', () => {
     const url = String((await answered(server)).url);
     const made = await cotal.run('hosted', 'workspace', 'add', 'held', '--db', db(), '--json');
     const link = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: made.last<{ key: string }>().key } });
-    const linked = link.start('provider', '--url', url, '--node-id', 'held', '--agent', 'Zoe', '--json');
+    const linked = link.start('provider', '--url', url, '--node-id', 'held', '--agent', 'Zoe', '--confirm', '--json');
     await ready(linked);
     const holder = new DatabaseSync(db(), { timeout: 30_000 });
     const status = () => holder.prepare("SELECT status FROM node_providers WHERE node_id = 'held'").get()?.status;

@@ -13,7 +13,7 @@ it('projects below the home have their own meshes after a session, and a mesh in
   const home = ws.root;
   const [one, two, three] = ['one', 'two', 'three'].map((name) => join(home, name));
   for (const folder of [one, two, three]) mkdirSync(folder);
-  install(ws, 'claude', 'cotal inbox');
+  install(ws, 'claude', 'cotal inbox --no-confirm');
   async function run(folder: string, lines: string): Promise<string> {
     const usual = lines.replaceAll('bin/cotal', 'cotal').replace('cotal up', 'cotal up --port 0 --durability relaxed');
     const ran = await ws.shell(`unset COTAL_HOME; export HOME=${home} PATH=${ws.folder}/bin:$PATH\n${usual}`, folder);

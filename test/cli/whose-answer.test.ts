@@ -202,7 +202,11 @@ it('a run’s second equal question for a child is refused, unless the first has
   const answer = user.ask({ to: planner.name, text: 'plan' });
   await ws.said(worker, 'waited\n', 120_000);
   counter.serve(() => `${counter.runs.length}`);
-  expect(textOf(await answer).split('\n')).toEqual(['timed out: 124', '1', 'refused: 65', '2', '3', '4', '1', '1']);
+  expect(
+    textOf(await answer)
+      .trimEnd()
+      .split('\n'),
+  ).toEqual(['timed out: 124', '1', 'refused: 65', '2', '3', '4', '1', '1']);
   expect(worker.stderr()).toContain('--id');
 });
 

@@ -43,7 +43,7 @@ export const define: Define = (command, frame) => {
           const [written, usedAs] = isStdout ? ['the file to stdout', './FILE'] : [path, path];
           return {
             record: { name, principal, file: path, servers: broker.url, checked: unchecked === undefined },
-            text: `${unchecked === undefined ? '✓' : '?'} wrote ${written} for ${broker.url}\n  Keep it private. Use it anywhere:  cotal inbox --as ${usedAs}`,
+            text: `${unchecked === undefined ? '✓' : '?'} wrote ${written} for ${broker.url}\n  Keep it private. Use it anywhere:  cotal inbox --as ${usedAs} --no-confirm`,
           };
         });
         return 0;

@@ -10,6 +10,8 @@ export interface ShownPost {
   readonly seq: number | null;
   readonly durable: boolean;
   readonly redelivered?: boolean;
+  /** Whether another reader has fetched the post, and may be working on it. */
+  readonly mayBeHeld?: boolean;
   /** The sequence of the post that it replies to, if that is known. */
   readonly answers?: number | undefined;
 }
@@ -23,12 +25,13 @@ export const lineOf = ({ message, channel, seq, durable, redelivered }: ShownPos
   ...(redelivered === true ? { redelivered } : {}),
 });
 
-export function textOf(out: Output, { message, channel, seq, durable, answers }: ShownPost): string {
-  const workspace = `${postLabel({ channel, seq, sender: message.from.id })}${durable ? '' : ' (live)'}`;
+export function textOf(out: Output, { message, channel, seq, durable, answers, mayBeHeld }: ShownPost): string {
+  const held = mayBeHeld ? ' (another reader may have it)' : '';
+  const workspace = `${postLabel({ channel, seq, sender: message.from.id })}${durable ? '' : ' (live)'}${held}`;
   const mentions = message.mentions?.length ? ` → ${terminalText(message.mentions.join(', '))}` : '';
   const head = `${out.paint('dim', workspace)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message, answers)}`;
   // Further lines are set off, so that none can pass for a post of somebody else.
-  return `${head}: ${contentText(message)}`.replaceAll('\n', '\n  │ ');
+  return `${head}: ${contentText(message).replace(/\n$/, '')}`.replaceAll('\n', '\n  │ ');
 }
 
 /** The ids are quoted, because their sender may have put anything into them. */

@@ -36,7 +36,7 @@ export const linkErrors = defineErrors({
     kind: 'refuse',
     exit: 64,
     template: 'no agent was named',
-    help: 'Nothing was started. Use --map hostedName=owner.actor to deliver to an agent of this space, or --agent hostedName to print what arrives.',
+    help: 'Nothing was started. Use --map hostedName=owner.actor to deliver to an agent of this space, or --agent hostedName to print and acknowledge what arrives.',
   },
   'link.no-token': {
     kind: 'refuse',
