@@ -285,7 +285,7 @@ describe('cotal provider', () => {
     const plane = await openPlane();
     const ws = new Workstation({ COTAL_WORKSPACE_KEY: plane.key });
     onTestFinished(async () => void (await ws.dispose()));
-    const line = `cotal provider --url ${plane.url} --node-id n4 --agent Bea --json`;
+    const line = `cotal provider --url ${plane.url} --node-id watched --agent Bea --json`;
     for (const output of ['', '>saved']) {
       const ran = await ws.shell(`timeout 20 ${line} ${output}`);
       expect([ran.code, ran.stdout + ran.stderr]).toEqual([64, expect.stringMatching(/--confirm.*--map/)]);
