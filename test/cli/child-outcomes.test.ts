@@ -150,6 +150,55 @@ it('a wait goes on after a reader has confirmed the child without a word', async
   expect(textOf(await user.ask({ to: planner.name, text: 'plan' }))).toBe('late');
 });
 
+/** A job whose question a person has read with `cotal inbox`, and whose worker has stopped since. */
+async function readByPerson(id: string) {
+  const [user, planner, ann] = await team('user', 'planner', 'ann');
+  const question = { to: planner.name, id, text: 'may I?' };
+  const stop = planner.serve(passTo(ann));
+  await user.post(question);
+  await hasPending(ann, 1);
+  const read = await ws.run(['inbox', '--as', ann.name, '--confirm', '--json']);
+  await hasPending(ann, 0);
+  await stop();
+  return { user, planner, ann, question, childId: /child-\w+/.exec(read.stdout)[0] };
+}
+
+it('the next run waits for a child that was merely confirmed, and the tree says so', async () => {
+  const { user, planner, ann, question, childId } = await readByPerson('read');
+  const onAsked = ({ id }) => void ann.post({ to: planner.name, replyTo: id, text: id === childId ? 'yes' : 'again?' });
+  const { text } = await tree(question.id);
+  planner.serve(async ({ ask }) => textOf(await ask({ to: ann.name, text: question.text }, { onAsked })));
+  expect(textOf(await user.ask(question))).toBe('yes');
+  expect(text).toMatch(/└─ ann\d+ \(.*\): confirmed, no reply yet\n/);
+});
+
+it('a confirmed child is asked anew after --retry --anew, which a plain retry advises', async () => {
+  const { user, planner, ann, question } = await readByPerson('forgotten by ann');
+  ann.serve(() => 'yes');
+  const asking = ({ ask }) => ask({ to: ann.name, text: question.text }, planner.runs.length < 4 ? { waitMs: 0 } : {});
+  planner.serve((job) => asking(job).then(textOf), { attempts: 1 });
+  const retry = async (...flags) => {
+    await hasParked(planner);
+    await hasPending(planner, 0);
+    return ws.run(['job', question.id, '--retry', ...flags]);
+  };
+  expect((await retry()).stderr).toMatch(new RegExp(`1 child for ${ann.name} .* --anew ${ann.name}\n`));
+  expect((await retry('--anew', ann.name)).stdout).toContain(`asked anew: 1 child for ${ann.name}`);
+  expect([textOf(await user.ask(question)), ann.runs]).toEqual(['yes', [question.text]]);
+});
+
+it('a child that was parked and dropped is asked anew, and does not pass for confirmed', async () => {
+  const [user, planner, expert] = await team('user', 'planner', 'expert');
+  expert.serve((job) => (expert.runs.length === 1 ? Promise.reject(new ParkNowError('no')) : echo(job)));
+  planner.serve(passTo(expert));
+  const question = { to: planner.name, id: 'dropped', text: 'plan' };
+  await expect(user.ask(question)).rejects.toMatchObject(parked);
+  await expert.dropParked((await hasParked(expert)).key);
+  expect((await tree(question.id)).text).not.toContain('confirmed');
+  expect(await ws.run(['job', question.id, '--retry'])).toMatchObject({ code: 0, stderr: '' });
+  expect(textOf(await user.ask(question))).toBe('re plan');
+});
+
 it('a named step does not advance the count, and gets no old reply for other words', async () => {
   const [user, planner, expert] = await team('user', 'planner', 'expert');
   expert.serve(() => `${expert.runs.length}`);

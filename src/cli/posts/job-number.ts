@@ -1,6 +1,6 @@
 /** `cotal job '#313'`: a job by the number that `status` shows. `#313` is a legal id too, so a number never changes a job. */
 import { isHostedPost } from '../../domain/client/addressed.ts';
-import type { TreeJob } from '../../domain/client/job-tree.ts';
+import { isOpen, type TreeJob } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { exactWord, inWorkspace, optionWords } from '../shared/command-text.ts';
@@ -13,9 +13,6 @@ export const numberIn = (id: string): number | undefined =>
   /^#?[1-9]\d{0,14}$/.test(id) ? Number(id.replace('#', '')) : undefined;
 
 export const isPostNumber = (id: string): boolean => id.startsWith('#') && numberIn(id) !== undefined;
-
-const isOpen = ({ state, why }: TreeJob): boolean =>
-  ['queued', 'running', 'parked'].includes(state) || why === 'unreported';
 
 function cancelOf({ id, to, from }: TreeJob, shared: Call['shared']): string | undefined {
   const typed = exactWord(id);

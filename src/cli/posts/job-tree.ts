@@ -1,7 +1,15 @@
 /** `cotal job` for the operator of a workspace: finds the jobs of an id with all their children, and prints them. */
 import { fittingCount } from '../../client/batches.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
-import { bottomUp, type FoundPost, isJob, JobTrees, type TreeJob } from '../../domain/client/job-tree.ts';
+import {
+  bottomUp,
+  confirmedChildren,
+  type FoundPost,
+  isJob,
+  isOpen,
+  JobTrees,
+  type TreeJob,
+} from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { groupedBy } from '../../domain/grouped.ts';
@@ -123,12 +131,15 @@ function foldedText(out: Output, jobs: readonly TreeJob[]): string {
 
 /** With `--json`, each job is a line of its own, after that of its parent. */
 export function printTree(out: Output, top: TreeJob): void {
+  // Below a job that has ended, a child that is no longer pending may have been removed as an orphan.
+  const confirmed = new Set(bottomUp([top]).filter(isOpen).flatMap(confirmedChildren));
   const print = (job: TreeJob, place: { depth: number; parent?: string }, branch: string, indent: string): void => {
     const { children, ...fields } = job;
     const origin = place.depth > 0 ? '' : ` of ${job.from}`;
     const request = place.depth > 0 || job.request === undefined ? '' : `, for the request with ${idText(job.request)}`;
     const details = out.paint('dim', `(${idText(job.id)}${origin}${request}, ${Math.round(job.ageMs / 1_000)} s old)`);
-    out.answer({ ...fields, ...place }, `${branch}${out.paint('bold', nameOf(job.to))} ${details}: ${stateText(job)}`);
+    const state = confirmed.has(job) ? 'confirmed, no reply yet' : stateText(job);
+    out.answer({ ...fields, ...place }, `${branch}${out.paint('bold', nameOf(job.to))} ${details}: ${state}`);
     const finished = out.json ? [] : children.filter(isFinished);
     const isFolded = finished.length >= FOLDED_FROM;
     const shown = isFolded ? children.filter((child) => !isFinished(child)) : children;

@@ -72,7 +72,7 @@ export const define: Define = (command, frame) => {
     .addOption(new Option('--retry', 'retry its parked jobs, from the bottom up').conflicts('cancel'))
     .option(
       '--anew <names>',
-      'with --retry: ask anew for all children that these agents ended without output',
+      'with --retry: ask anew for all children that these agents ended or confirmed without output',
       unlessAddress(names),
     )
     .option(

@@ -117,6 +117,16 @@ export const bottomUp = (trees: readonly TreeJob[]): TreeJob[] =>
 
 const hasEnded = ({ state, orphan }: TreeJob): boolean => orphan === true || state === 'answered' || state === 'done';
 
+/** The children that their recipients have confirmed without a reply, and that the job's next run would wait for. */
+export function confirmedChildren({ children }: TreeJob): TreeJob[] {
+  const latest = new Map(children.map((child) => [readChildId(child.id)?.stem, child]));
+  return [...latest.values()].filter(({ why, wasParked }) => why === 'no-notice' && !wasParked);
+}
+
+/** Whether the job is pending or parked. */
+export const isOpen = ({ state, why }: TreeJob): boolean =>
+  ['queued', 'running', 'parked'].includes(state) || why === 'unreported';
+
 /** The parked jobs that a job above still waits for. A parent that was retried before its child would be parked again at once. */
 export const toRetry = (trees: readonly TreeJob[]): (TreeJob & { key: number })[] =>
   trees.flatMap((job) => {

@@ -28,6 +28,8 @@ export interface JobState {
   readonly state: (typeof JOB_STATES)[number];
   /** The reason, if the state is `gone` or `unknown`. */
   readonly why?: keyof typeof REASONS;
+  /** Set with `no-notice` if the job had been parked. It was dropped since, or retried and then confirmed. */
+  readonly wasParked?: true;
   /** When a reader took the running job, in milliseconds since the epoch. */
   readonly since?: number;
   /** The latest progress text that the handler of a running job has reported. */
@@ -93,7 +95,8 @@ export function judgeJob({ record, replies, isCancelled, isCut }: JobEvidence, n
   const { why = 'removed' } = record;
   // Absence alone proves nothing: a reader may confirm first and reply later.
   const mayBeAnswered = record.state === 'absent' || (why === 'removed' && isCut);
-  return mayBeAnswered ? { state: 'unknown', why: 'no-notice' } : { state: 'gone', why };
+  if (!mayBeAnswered) return { state: 'gone', why };
+  return { state: 'unknown', why: 'no-notice', ...(lastNotice && { wasParked: true }) };
 }
 
 function judgePending(record: PostState, now: number | undefined): JobState {

@@ -33,7 +33,7 @@ export const parkedOps = {
   },
   /**
    * How many children of a parked post have ended without output, for each recipient. Those of the agents in `anew` are
-   * replaced, so that its next run asks them again. Without `agents`: ask again.
+   * replaced, as are the children that these agents merely confirmed, so that its next run asks them again. Without `agents`: ask again.
    */
   silentChildren: {
     readsStore: true,

@@ -51,7 +51,10 @@ function admit({ children, sweep, writer }: RequestPorts, member: Member, wanted
     return stem === readChildId(parent.id)?.stem ? { state: 'none' } : { state: 'known', number };
   }
   if (onlyKnown && (known === undefined || known.parent !== job)) return { state: 'none' };
-  if (known !== undefined) return { state: 'known', number: known.number, seq: known.seq, to: known.to };
+  if (known !== undefined) {
+    const { number, seq, to, reply, notice } = known;
+    return { state: 'known', number, seq, to, ...((reply ?? notice) !== undefined && { hadOutcome: true }) };
+  }
   if (children.passesOver(member, parent, parent.seq)) return MAY_BE_ASKED;
   children.add(member, { parent, id });
   sweep.noteAdmitted();

@@ -13,6 +13,7 @@ import { childRow } from '../../children/keep.ts';
 import type { Summary } from '../../pending/summary.ts';
 import type { InboxSeq } from '../../ports.ts';
 import type { RequestPorts } from '../operation.ts';
+import { childStates } from './child-states.ts';
 import { unstored } from './parking.ts';
 
 export async function parkedJob(ports: RequestPorts, member: Member, key: InboxSeq): Promise<Summary | undefined> {
@@ -59,9 +60,27 @@ export async function replaceSilentChildren(ports: RequestPorts, member: Member,
   }
 }
 
+/** The children that these agents no longer have, although they sent no outcome. Undefined if that is not known yet. */
+async function confirmedBy(
+  ports: RequestPorts,
+  parent: ParentJob,
+  names: readonly string[],
+): Promise<ChildId[] | undefined> {
+  const asked = ports.children.childrenOf(parent).filter(([, { to }]) => to && names.includes(nameOf(to)));
+  const states = await childStates(
+    ports,
+    parent.member,
+    asked.map(([, child]) => child),
+  );
+  if ([...states.values()].includes('unknown')) return undefined;
+  return asked.flatMap(([stem, child]) =>
+    states.get(child) === 'absent' && (child.reply ?? child.notice) === undefined ? { stem, number: child.number } : [],
+  );
+}
+
 /**
- * Counts, for each recipient, the children of a parked job that ended without output. The children that were sent to the agents
- * in `anew` get new ids, so that the job's next run posts them again.
+ * Counts, for each recipient, the children of a parked job that ended without output. Those that were sent to the agents in
+ * `anew` get new ids, so that the job's next run posts them again. So do the children that these agents have merely confirmed.
  * @throws Plane3Error `park.refused` if the broker refuses to store a new id.
  */
 export async function silentChildren(
@@ -73,16 +92,14 @@ export async function silentChildren(
   const parent = job && ports.children.parent(member, job);
   if (parent === undefined) return { agents: [] };
   if (parent.isInherited && (await ports.outcomes.list([parent])) === 'unknown') return {};
+  const confirmed = await confirmedBy(ports, parent, anew);
+  if (confirmed === undefined) return {};
   const silent = ports.children
     .childrenOf(parent)
     .flatMap(([stem, { number, to, reply, notice }]) =>
       to === undefined || notice === undefined || reply !== undefined ? [] : { stem, number, to: nameOf(to) },
     );
-  await replace(
-    ports,
-    parent,
-    silent.filter(({ to }) => anew.includes(to)),
-  );
+  await replace(ports, parent, [...silent.filter(({ to }) => anew.includes(to)), ...confirmed]);
   const agents = [...groupedBy(silent, ({ to }) => to)].map(([to, { length }]) => ({ to, count: length }));
   return { agents: agents.slice(0, NAMED_MAX) };
 }
