@@ -270,7 +270,9 @@ it('MCP asks a channel that it has not joined, and answers a direct post to its 
   await handle(ray, (each) => each.park('no'));
   expect(await parked).toMatchObject({ outcome: 'parked' });
   await expect(call('post', { to: 'nobody', text: 'x' })).rejects.toThrow(/cannot post to nobody.*ask your user/s);
-  await expect(call('post', { to: 'ray', text: 'x', reply_to: 'q' })).rejects.toThrow(/hop 3.*do not reply/s);
+  await expect(
+    call('post', { to: 'ray', text: 'x', reply_to: (await quin.post({ to: 'ray', text: 'x' })).id }),
+  ).rejects.toThrow(/hop 3.*do not reply/s);
   await expect(call('post', { text: 'x' })).rejects.toThrow('either channel or to');
 });
 
@@ -334,10 +336,10 @@ it('a number on the recipient’s channel yields to an id, and reveals no post o
   const secret = await edna.post({ to: 'dov', text: 'private' });
   for (const seq of [secret.seq, 1_000_000]) {
     await expect(target(seq)).rejects.toThrow(
-      `cannot reply to #${seq}: you can read no such post in the history of to.cleo or to.dov`,
+      `cannot reply to #${seq}: the history has no such direct post between you and dov`,
     );
   }
-  expect(await target(secret.seq, auditor)).toMatchObject({ replyTo: secret.id, warnings: [addsTo(secret.seq)] });
+  await expect(target(secret.seq, auditor)).rejects.toThrow('no such direct post between you and dov');
 
   for (const [sender, to] of [
     [cleo, 'dov'],
@@ -398,12 +400,12 @@ it('an addendum answers no question of its recipient that has the same id, wheth
   await ines.noReply({ message: question.msg, seq: question.seq });
   expect((await joel.job({ to: 'ines', id: 'silent' })).state).toBe('done');
 
-  // A number on the sender's own channel names a question, even if another agent has asked it with the same id.
+  // A number names one agent's question, so it does not answer that of another with the same id.
   const [kurt] = await all('kurt');
   await joel.post({ to: 'ines', text: 'job', id: 'by-hand' });
   const { seq } = await kurt.post({ to: 'ines', text: 'job', id: 'by-hand' });
-  await followUp.command(seq);
-  expect((await joel.job({ to: 'ines', id: 'by-hand' })).state).toBe('answered');
+  expect(await followUp.command(seq)).toMatchObject({ code: 64 });
+  expect((await joel.job({ to: 'ines', id: 'by-hand' })).state).toBe('queued');
 });
 
 it('an addendum is stored although a retired agent of the recipient’s name has used the same id', async () => {
@@ -457,6 +459,7 @@ it('a worker runs only what is for it, and ask ends with 69 if the run has no ou
   await joinDurably(xia, 'team.work');
   const posts = [{ replyTo: 'q', mentions: ['xia'] }, { mentions: ['zoe'] }, { mentions: ['zoe', 'Xia'] }, {}];
   for (const [n, post] of posts.entries()) await wes.post({ channel: 'team.work', text: `post ${n}`, ...post });
+  await xia.post({ to: 'wes', text: 'a job', id: 'q' });
   await wes.post({ to: 'xia', text: 'a reply', replyTo: 'q' });
   const [asked, worked] = await Promise.all([
     mesh.shell("cotal ask --to xia 'a further question' --reply-to q --as wes"),

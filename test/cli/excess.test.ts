@@ -86,6 +86,24 @@ it('a direct post that its recipient misses at the quota fails in the command an
   expect(await cotal('inbox --confirm --as full --wait 1m')).toMatch(/late$/m);
 });
 
+it('an answer that its asker misses at the quota gets a warning, and an addition to a job fails', async () => {
+  for (const name of ['asker', 'helper']) await cotal(`agent add ${name} --direct`);
+  for (let n = 0; n < 5; n++) await cotal(`post --to asker fills --as helper --id job${n}`);
+  for (const id of ['question', 'job0']) await cotal(`post --to helper why --as asker --id ${id}`);
+  const { call } = await application('helper');
+  for (const id of ['question', 'job0']) {
+    const answer = `post --to asker because --as helper --reply-to ${id} --id re-${id}`;
+    expect(await cotal(answer)).toContain('at its quota');
+    expect(await cotal(answer)).toContain('already stored');
+    expect((await call('post', { to: 'asker', text: 'because', reply_to: id })).warnings.join()).toContain(
+      'at its quota',
+    );
+  }
+  expect(await cotal('ask --to helper --id question --as asker')).toContain('because');
+  expect(await cotal('post --to asker more --as helper --reply-to job1', 1)).toContain('does not get the post');
+  await expect(call('post', { to: 'asker', text: 'more', reply_to: 'job1' })).rejects.toThrow('does not get the post');
+});
+
 it('a limit that is too small for the members is named with the one that is needed, and no purge is advised', async () => {
   for (const name of ['one', 'two', 'three']) await mesh.member(name, 'team.many');
   await ws.run(['up', '--detach', '--max-store', '6M']);

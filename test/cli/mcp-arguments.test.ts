@@ -40,15 +40,16 @@ it('numbers, booleans and lists may come as text, a text as a number, and a post
   for (const input of [
     { reply_to: seqs[1], mention: 'ann' },
     { reply_to: `#${seqs[2]}`, mention: '["ann", "bo"]' },
-    { reply_to: `${seqs[1]}`, mention: '' },
+    { reply_to: 'two', mention: '' },
   ]) {
     await call('post', { channel, text: 42, ...input });
   }
   expect((await writer.history(channel, { limit: 3 })).items.map(({ msg }) => msg)).toMatchObject([
     { replyTo: 'two', mentions: expect.arrayContaining(['ann']), parts: [{ text: '42' }] },
     { replyTo: 'three', mentions: expect.arrayContaining(['ann', 'bo']) },
-    { replyTo: `${seqs[1]}` },
+    { replyTo: 'two' },
   ]);
+  await expect(call('post', { channel, text: 'x', reply_to: `${seqs[1]}` })).rejects.toThrow('has this id');
 
   const { tools } = await client.listTools();
   expect(tools.find(({ name }) => name === 'skip')).toMatchObject({

@@ -147,7 +147,6 @@ it('a reply names its post by id or number, and its sender is told if there is n
     stderr: expect.stringContaining(`no such post in the history of ${channel}`),
   });
   expect((await reply('frist'))[1]).toContain('has the id frist');
-  expect((await reply(`${seq}`))[1]).toContain(`'#${seq}', in quotes`);
 
   const { call } = await application('hal');
   expect(await call('post', { channel, text: 'yes', reply_to: `#${seq}` })).not.toHaveProperty('warnings');

@@ -1,10 +1,10 @@
 /** Senders choose their ids, so an id names a post only together with its sender. An answer reaches only its own question. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect, credsAuthenticator } from '@nats-io/transport-node';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { joinDurably, untilHandedOff } from '../support/agents.ts';
+import { postAgain } from '../support/forgotten-id.ts';
 import { applicationsOf } from '../support/mcp.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -171,15 +171,7 @@ it('ask means the newest post with its id, once the broker has forgotten that id
   await alice.ask({ ...job, text: 'first' });
   await stop();
 
-  // The broker cannot tell a repeat without the header `Nats-Msg-Id` either.
-  const [{ msg }] = (await bob.history(`to.${bob.name}`)).items;
-  const issued = await ws.run(['agent', 'export', alice.name, '--out', join(ws.folder, 'alice.creds')]);
-  expect(issued.code, issued.stderr).toBe(0);
-  const authenticator = credsAuthenticator(readFileSync(join(ws.folder, 'alice.creds')));
-  const stock = await connect({ servers: mesh.url, authenticator, inboxPrefix: `_INBOX_${authenticator().nkey}` });
-  onTestFinished(() => stock.close());
-  const second = { ...msg, ts: msg.ts + 1, parts: [{ kind: 'text', text: 'second' }] };
-  await stock.request(`cotal.main.chat.${alice.principal}.${msg.channel}`, JSON.stringify(second), { timeout: 30_000 });
+  await postAgain(mesh, alice, `to.${bob.name}`, 'second');
   await until(async () => (await alice.job(job)).state === 'queued', 'the second job is not queued');
 
   await expect(alice.ask(job, { waitMs: 0 })).rejects.toMatchObject({ code: 'ask.timeout' });

@@ -50,7 +50,10 @@ export interface AskOptions {
    * question with that id.
    */
   readonly isNewId?: boolean;
-  /** Accepts only a reply from this agent, given by its name or principal. It does not apply to a direct question. */
+  /**
+   * Accepts only a reply from this agent, given by its name or principal. It does not apply to a direct question.
+   * Default: the `from` with which an earlier question with this id was asked.
+   */
   readonly from?: string;
   /** Leaves the reply to a direct question pending for the agent, instead of confirming it. */
   readonly keepPending?: boolean;
@@ -97,7 +100,7 @@ export interface Call {
   readonly id: string;
   /** The channel on which replies come. */
   readonly channel: string;
-  /** The only agent whose reply is accepted, by the name or principal that the caller gave. Undefined if any agent may reply. */
+  /** The only agent whose reply is accepted, by the name or principal that the caller gave. Undefined if it gave none. */
   readonly recipient: string | undefined;
   /** Undefined unless the question is a direct post. */
   readonly address: Address | undefined;

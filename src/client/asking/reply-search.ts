@@ -70,6 +70,11 @@ export class ReplySearch {
       const isFound = findings.thread.seq !== undefined;
       // On an ordinary channel the replies are in the same history as the question, so this read has covered them too.
       if (isFound && address === undefined) this.#readUpTo = history.after;
+      if (address !== undefined && findings.thread.isReused) {
+        // The replies to the earlier posts show whether those are still open.
+        for (const read of [asker.lookups.history, asker.lookups.pending])
+          this.#keep(await read(channel, { id, after: 0 }, signal));
+      }
       if (isFound || address === undefined) return;
 
       // A daemon has just answered, so only its word can show that the question was not asked before.

@@ -55,13 +55,14 @@ export class SentJobs {
   async #look(agent: Agent, sent: SentJob): Promise<boolean> {
     if (await agent.isJobOpen(sent)) return false;
     const job = await agent.job(sent);
+    const isAbsent = job.why === 'no-notice' || job.why === 'reused-id';
     // A cancel is noted only after its job is removed, so one absence does not show that the job was confirmed.
-    if (job.why === 'no-notice' && !this.#absent.has(sent)) {
+    if (isAbsent && !this.#absent.has(sent)) {
       this.#absent.add(sent);
       return false;
     }
     // Nothing can take back a job that its recipient has confirmed, and a later reply wakes the session by itself.
-    const isOver = ['gone', 'answered', 'done'].includes(job.state) || job.why === 'no-notice';
+    const isOver = ['gone', 'answered', 'done'].includes(job.state) || isAbsent;
     if (!isOver || !this.#open.delete(keyOf(sent)) || job.state !== 'gone') return false;
     this.#ended.set(keyOf(sent), { ...sent, why: jobText(job, Date.now()) });
     return true;

@@ -33,11 +33,11 @@ export async function answeredPost(
   const [channel, to] = 'to' in where ? [directChannel(agent.principal), where.to] : [where.channel, undefined];
 
   // On a shared channel, only a receipt needs no search: the history may have another agent's post with the same id.
-  const taken = shown.takenAs(channel, name);
+  const taken = shown.takenAs(channel, name).filter(({ page }) => !to || isNamed(page.from, to));
   const isSettled = taken.length === 1 && (taken[0]?.receipt === name || recipientOf(channel) !== undefined);
   const { posts, ...target }: ReplyTarget = isSettled
     ? { replyTo: name, posts: [], warnings: [] }
-    : await replyTarget(agent, channel, name, { to, seen: shown.withId(channel, name) });
+    : await replyTarget(agent, channel, name, { to, seen: shown.withId(channel, name), isShown: shown.has(name, to) });
 
   const items = (target.addendum ? [] : shown.takenAs(channel, target.replyTo)).filter(
     ({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (target.author ?? page.from) === page.from,

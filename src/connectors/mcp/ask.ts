@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { type Agent, type Message, Plane3Error, type Posted } from '../../client/client.ts';
 import { jobText } from '../../domain/client/job.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
-import { isNamed } from '../../domain/client/thread.ts';
+import { isNamed, questionMarkOf } from '../../domain/client/thread.ts';
 import { type TextOrData, textOrData } from '../../services/json-text.ts';
 import type { WithAgent } from '../connection.ts';
 import { postWarnings } from '../warnings/post-warnings.ts';
@@ -136,14 +136,16 @@ export class McpAsk {
         const isCompared = earlier !== undefined && children === undefined && content.text !== '';
         const hasThisText = keepChildId(posted.id) || !posted.duplicate || isCompared;
         isAsked = true;
-        const of = 'to' in where ? where.to : from;
+        // A later call with the id alone goes by the question's own `from`, and not by that of this call.
+        const askedOf = posted.duplicate ? (earlier ? questionMarkOf(earlier)?.to : before?.from) : from;
+        const of = 'to' in where ? where.to : from || askedOf;
         if (this.#session && of) {
           const unheard = AbortSignal.any([wait.signal, heard.signal]);
           const crossing = this.#crossed.next(agent, { id, of, isDirect: 'to' in where }, unheard);
           crossing.then(() => endEarly({ outcome: 'waiting', note: crossedNote(of) })).catch(() => {});
         }
         memory.content = hasThisText ? content : remembered;
-        memory.input = input;
+        memory.input = { ...input, from: askedOf };
         if (posted.duplicate) unsent = unsentNote(content, memory.content);
         else
           warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted).then((all) =>

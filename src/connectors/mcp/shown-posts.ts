@@ -1,6 +1,8 @@
 /** The server's memory of the posts that its tools have shown, by which a model names them later: id, receipt, number or time. */
 import type { Agent } from '../../client/client.ts';
 import type { Epoch } from '../../client/epochs.ts';
+import { isDirectChannelOf } from '../../domain/client/direct.ts';
+import { isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Candidate, NUMBER } from '../warnings/reply-target.ts';
 import { type Item, RECENT_MAX } from './keeper.ts';
@@ -65,15 +67,23 @@ export class ShownPosts {
   /** The posts of this channel that were taken under this id or receipt; unconfirmed ones if there are any. */
   takenAs(channel: string, name: string): Item[] {
     const id = shownId(name);
-    const isNamed = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(id);
-    const held = this.#held().filter(isNamed);
-    return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
+    const isMeant = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(id);
+    const held = this.#held().filter(isMeant);
+    return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isMeant);
   }
 
   /** The posts of this channel that any tool has shown with this id. None if it may be cut, since a reply needs the whole id. */
   withId(channel: string, id: string): Candidate[] {
     return [...this.#posts.values()].filter(
       (post) => post.channel === channel && post.id === id && id.length < LONGEST_ID,
+    );
+  }
+
+  /** Whether any tool has shown a post with this id. @param other If given, the post has to be from that agent, or to it. */
+  has(id: string, other: string | undefined): boolean {
+    return [...this.#posts.values()].some(
+      (post) =>
+        post.id === shownId(id) && (!other || isNamed(post.from, other) || isDirectChannelOf(post.channel, other)),
     );
   }
 

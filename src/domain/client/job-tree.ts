@@ -1,10 +1,12 @@
 /** Puts the posts that the daemon has found together into trees of jobs. All ids are as the daemon shortens them. */
 import { groupedBy } from '../grouped.ts';
 import { readChildId } from '../wire/link.ts';
+import type { Message } from '../wire/message.ts';
 import type { DataOf } from '../wire/rail.ts';
 import { linkOf } from './child.ts';
 import { isDirectChannelOf, isReply, markOf, recipientOf } from './direct.ts';
-import { type JobState, judgeJob } from './job.ts';
+import { endsJob, type JobState, judgeJob } from './job.ts';
+import { isAmbiguous } from './reused-id.ts';
 import { nameOf } from './thread.ts';
 
 export type FoundPost = DataOf<'findJobs'>['items'][number];
@@ -32,6 +34,8 @@ const jobKey = (agent: string, { channel, seq, id }: { channel: string; seq: num
   JSON.stringify([nameOf(agent), channel, seq, id]);
 
 const keyOf = ({ to, seq, msg }: FoundPost): string => jobKey(to, { ...msg, seq });
+
+const idKeyOf = ({ msg }: FoundPost): string => JSON.stringify([msg.from.id, msg.channel, msg.id]);
 
 function parentKeyOf({ msg }: FoundPost): string | undefined {
   const link = linkOf(msg);
@@ -72,6 +76,7 @@ export class JobTrees {
     const jobs = posts.filter((post) => isJob(post) || (post.seq === this.#seq && !recipientOf(post.msg.channel)));
     const children = groupedBy(jobs, parentKeyOf);
     const replies = groupedBy(posts, ({ msg }) => msg.replyTo);
+    const uses = groupedBy(jobs, idKeyOf);
     // Forged links may form a circle.
     const shown = new Set<FoundPost>();
     const treesOf = (tops: readonly FoundPost[]): TreeJob[] =>
@@ -81,7 +86,7 @@ export class JobTrees {
         const below = treesOf(children.get(keyOf(job)) ?? []);
         const leftOut = (job.asked ?? 0) - new Set(below.map((child) => readChildId(child.id)?.stem)).size;
         return {
-          ...describe(job, replies.get(job.msg.id) ?? [], now),
+          ...describe(job, replies.get(job.msg.id) ?? [], uses.get(idKeyOf(job)) ?? [], now),
           ...(leftOut > 0 && { leftOut }),
           children: below,
         };
@@ -91,14 +96,23 @@ export class JobTrees {
   }
 }
 
-function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Omit<TreeJob, 'children'> {
+/** @param uses The jobs of the same sender with this id on this channel. */
+function describe(
+  job: FoundPost,
+  thread: readonly FoundPost[],
+  uses: readonly FoundPost[],
+  now: number,
+): Omit<TreeJob, 'children'> {
   const { to, seq, msg, record, key, reason, silentChildren, orphan, unkept, backlog } = job;
   const from = msg.from.id;
-  const later = thread.filter((post) => post.seq > seq && isDirectChannelOf(post.msg.channel, from));
-  const posts = later.map((post) => post.msg);
-  const replies = posts.filter((post) => nameOf(post.from.id) === nameOf(to));
+  const received = thread.filter((post) => isDirectChannelOf(post.msg.channel, from));
+  const posts = received.filter((post) => post.seq > seq).map((post) => post.msg);
+  const isOfRecipient = (post: Message): boolean => nameOf(post.from.id) === nameOf(to);
+  const replies = posts.filter(isOfRecipient);
+  const ends = received.filter((post) => isOfRecipient(post.msg) && endsJob(post.msg)).map((post) => post.seq);
   const isCancelled = posts.some((post) => post.from.id === from && markOf(post)?.cancelled === seq);
-  const { reply: _, ...state } = judgeJob({ record, replies, isCancelled, isCut: false }, now);
+  const evidence = { record, replies, isCancelled, isCut: false, isAmbiguous: isAmbiguous(seq, uses, ends) };
+  const { reply: _, ...state } = judgeJob(evidence, now);
   const request = linkOf(msg)?.request;
   return {
     ...{ id: msg.id, from, to, seq, ...state, ageMs: Math.max(0, now - msg.ts) },

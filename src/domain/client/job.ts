@@ -14,6 +14,7 @@ const REASONS = {
   removed: 'no direct post with this id is pending or in the history; the posts of channels were not searched',
   unreported: 'a reader has had it, but none reports that it works on it',
   'no-notice': 'the daemon does not report it as pending, and no reply or notice says how it has ended',
+  'reused-id': 'its id was used for other content before an answer came, so a reply may be to either; use a new id',
   daemon: 'no delivery daemon answers, or it does not know yet',
   sender:
     'its sender was not found: it or the recipient does not exist in this workspace, or takes no direct posts; try --as',
@@ -67,6 +68,8 @@ export interface JobEvidence {
   readonly isCancelled: boolean;
   /** A reply may be missing from `replies`, because it was too large to be read. */
   readonly isCut: boolean;
+  /** The sender has another post with this id and other content, which the replies may mean instead. */
+  readonly isAmbiguous?: boolean;
 }
 
 /** Whether a post that names a job answers it. A notice does not, nor does a question in return or an addendum. */
@@ -75,6 +78,9 @@ export function isAnswer(message: Message): boolean {
   return mark === undefined || (mark.reply === true && mark.outcome === undefined && !mark.addendum);
 }
 
+/** Whether the recipient is done with a job once it has sent this reply. */
+export const endsJob = (reply: Message): boolean => isAnswer(reply) || markOf(reply)?.outcome === 'no-reply';
+
 const withExitCode = (exitCode: number | undefined): Pick<JobState, 'exitCode'> =>
   exitCode === undefined ? {} : { exitCode };
 
@@ -82,7 +88,11 @@ const withExitCode = (exitCode: number | undefined): Pick<JobState, 'exitCode'> 
  * Judges a job for `ask`, `job` and `cancel`.
  * @param now When the record was read. Without it, a running job has no `since`.
  */
-export function judgeJob({ record, replies, isCancelled, isCut }: JobEvidence, now?: number): JobState {
+export function judgeJob({ record, replies, isCancelled, isCut, isAmbiguous }: JobEvidence, now?: number): JobState {
+  if (isAmbiguous) {
+    const own = judgeJob({ record, replies: [], isCancelled, isCut });
+    return own.state === 'parked' || own.state === 'gone' ? own : { state: 'unknown', why: 'reused-id' };
+  }
   const reply = replies.find(isAnswer);
   if (reply !== undefined) return { state: 'answered', reply };
   const lastNotice = replies.map(markOf).findLast((mark) => mark?.outcome);

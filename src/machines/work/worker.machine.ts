@@ -30,7 +30,7 @@ export type CheckFact =
   | { type: 'post.answered' }
   /** The post has come again after an outage, so another worker may be about to settle it. */
   | { type: 'post.contested' }
-  /** The post has been delivered too often. */
+  /** The post is parked without a run: it has been delivered too often, or only a person can tell whether it is a job. */
   | { type: 'post.exhausted' }
   | Withdrawn
   | Stalled;

@@ -5,7 +5,8 @@
  */
 
 import { linkOf } from '../../../domain/client/child.ts';
-import { DIRECT_CHANNELS, isDirectChannelOf, markOf, recipientOf } from '../../../domain/client/direct.ts';
+import { DIRECT_CHANNELS, isDirectChannelOf, isReply, markOf, recipientOf } from '../../../domain/client/direct.ts';
+import { contentOf } from '../../../domain/client/reused-id.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { type Message, messageSchema, readJson, readPost, shaped } from '../../../domain/wire/message.ts';
 import type { PostState } from '../../../domain/wire/ops/jobs.ts';
@@ -50,6 +51,12 @@ function outlineOf(message: Message): Message {
   };
 }
 
+/** A child's id derives from its content, so it needs no digest. */
+function contentField(message: Message): Pick<Item, 'content'> {
+  const isDirectJob = markOf(message) !== undefined && !isReply(message);
+  return isDirectJob && linkOf(message) === undefined ? { content: contentOf(message) } : {};
+}
+
 /**
  * Builds one page of the answer from as many items as fit into a message. Each item comes with its sequence in the stream that
  * was searched. If not all items fit, the next request continues after the sequence of the last one that did.
@@ -89,7 +96,8 @@ async function findAt(ports: RequestPorts, seq: number): Promise<Page> {
     const { message } = read;
     const to = recipientOf(message.channel);
     if (to === undefined) return [];
-    return [{ to, seq, id: message.id, msg: outlineOf(message), record: stateInHistory(ports, stored, message) }];
+    const record = stateInHistory(ports, stored, message);
+    return [{ to, seq, id: message.id, msg: outlineOf(message), ...contentField(message), record }];
   });
   return { items, after: seq, more: false };
 }
@@ -99,7 +107,8 @@ async function findInHistory(ports: RequestPorts, ids: ReadonlySet<string>, afte
   const items = found.posts.flatMap(({ stored, message }): [number, Item][] => {
     const [to, msg] = [recipientOf(message.channel), outlineOf(message)];
     if (to === undefined || !namesAny(ids, msg.id, msg.replyTo, linkOf(msg)?.id)) return [];
-    return [[stored.seq, { to, seq: stored.seq, msg, record: stateInHistory(ports, stored, message) }]];
+    const record = stateInHistory(ports, stored, message);
+    return [[stored.seq, { to, seq: stored.seq, msg, ...contentField(message), record }]];
   });
   return pageOf(ports, items, { after: found.upTo, more: found.more });
 }
@@ -169,10 +178,10 @@ async function readOutline(
   ports: RequestPorts,
   post: OwnedPost,
   withId: boolean,
-): Promise<Pick<Item, 'id' | 'msg'> | undefined> {
+): Promise<Pick<Item, 'id' | 'msg' | 'content'> | undefined> {
   const data = await ports.record.read(post.member, post);
   const message = data && shaped(messageSchema, readJson(data));
-  return message && { ...(withId && { id: message.id }), msg: outlineOf(message) };
+  return message && { ...(withId && { id: message.id }), msg: outlineOf(message), ...contentField(message) };
 }
 
 async function describe(ports: RequestPorts, found: readonly OwnedPost[], withIds: boolean): Promise<[number, Item][]> {
