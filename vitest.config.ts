@@ -5,7 +5,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { groups, patternsOf } from './test/groups.ts';
 
 const TIMEOUT_MS = 240_000;
-const NODE = ['--conditions=plane3-source', '--preserve-symlinks', '--disable-warning=ExperimentalWarning'];
+const NODE = ['--conditions=plane3-source', '--preserve-symlinks'];
 const FROM_BUNDLE = `--require ${JSON.stringify(join(import.meta.dirname, 'test/support/from-bundle.cjs'))}`;
 /** These tests stay on loopback, so no start has to read the machine's extra certificates. No core is free for V8's four threads. */
 const CHEAP_STARTS = {

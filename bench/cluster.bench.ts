@@ -133,7 +133,7 @@ export const bench: Bench = {
         const stored = (await Promise.all(posts)).flatMap((text) => text ?? []);
         const missing = (): number => stored.filter((text) => !seen.texts.has(text)).length;
         // A copy that was on its way through the frozen node comes again after its ack wait.
-        for (const end = performance.now() + 65_000; missing() > 0 && performance.now() < end; ) await pause(250);
+        for (const end = performance.now() + 65_000; missing() > 0 && performance.now() < end;) await pause(250);
         return {
           throughputRatio: rounded(cluster / single),
           copiesPerSecond: { single, cluster },

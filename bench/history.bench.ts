@@ -147,7 +147,7 @@ async function pageFigures(reader, channel: string, count: number, samples: numb
 /** The stock client, with the daemon's permissions. It parses each post and looks for the text, in lower case. */
 async function bareSearch({ mesh, delivery }, count: number): Promise<void> {
   const { direct } = await jetstreamManager(delivery, { checkAPI: false });
-  for (let seq = 1; seq <= count; ) {
+  for (let seq = 1; seq <= count;) {
     for await (const message of await direct.getBatch(streams(mesh.space).chat, { seq, batch: BATCH })) {
       if (textOf(message.json()).toLowerCase().includes(ABSENT)) throw new Error('the bare client has found the text');
       seq = message.seq + 1;

@@ -8,7 +8,8 @@ const { isatty } = require('node:tty');
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
 
-const env = { ...process.env, COTAL_FROM_NODE: process.execPath };
+// Whoever starts this file with a certain Node.js may have no other on PATH.
+const env = { ...process.env, COTAL_FROM_NODE: '1', COTAL_NODEJS: process.env.COTAL_NODEJS || process.execPath };
 if (process.versions.pnp) {
   env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} --require ${JSON.stringify(join(__dirname, 'yarn-loader.cjs'))}`;
 }

@@ -2,7 +2,7 @@
  * A complete agent: joins a channel, says hello, and prints new posts until it is stopped.
  *
  *   cotal agent add bob --read "team.>" --post "team.>"
- *   npx node --conditions=plane3-source examples/agent.ts nats://127.0.0.1:4222 <path of bob's creds> team.general
+ *   node --conditions=plane3-source examples/agent.ts nats://127.0.0.1:4222 <path of bob's creds> team.general
  */
 import { readFileSync } from 'node:fs';
 import { connectAgent, ParkNowError, textOf } from 'plane3/client';

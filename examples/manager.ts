@@ -2,7 +2,7 @@
  * The manager and the delivery daemon in one program, until Ctrl-C. Start the broker first:
  *
  *   cotal up --detach --no-delivery --no-manager
- *   npx node --conditions=plane3-source examples/manager.ts [workspace]
+ *   node --conditions=plane3-source examples/manager.ts [workspace]
  */
 import { openManager } from 'plane3/manager';
 

@@ -3,7 +3,7 @@
  * gate that a crashed manager left behind, and registers. Ctrl-C cancels the current step, and nothing is sent after
  * it.
  *
- *   npx node --conditions=plane3-source examples/own-manager.ts <root> <space> nats://127.0.0.1:4222
+ *   node --conditions=plane3-source examples/own-manager.ts <root> <space> nats://127.0.0.1:4222
  */
 import { openWorkstation, proveStore, register, renewExpired, repairGate, waitForRail } from 'plane3/manager';
 

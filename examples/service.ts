@@ -3,7 +3,7 @@
  * pool of workers. To deploy it, start the new process, wait for its /health, send the requests there, and stop the old one.
  *
  *   cotal up --detach --tls --no-delivery --no-manager
- *   npx node --conditions=plane3-source examples/service.ts [workspace] [port]
+ *   node --conditions=plane3-source examples/service.ts [workspace] [port]
  *   curl -d hello http://127.0.0.1:8080
  *
  * In a project that has installed the package, the second line is `node node_modules/plane3/dist/examples/service.js`.

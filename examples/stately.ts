@@ -1,7 +1,7 @@
 /**
  * Embeds the manager and the daemon, and shows their machines with Stately's own package, `@statelyai/inspect`.
  *
- *   npx node --conditions=plane3-source examples/stately.ts <root> ws://127.0.0.1:8080
+ *   node --conditions=plane3-source examples/stately.ts <root> ws://127.0.0.1:8080
  *
  * The address is that of a WebSocket server that passes the events on to Stately's page. Before you take the package's
  * `createInspectorServer` for that, read docs/reference/inspector.md#statelys-tools.

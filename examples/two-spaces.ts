@@ -2,7 +2,7 @@
  * The daemons of two spaces as actors of your own XState system, until Ctrl-C. Each reads its credentials from a folder of
  * its own, so this process has no signing key. If one ends, the other goes on.
  *
- *   npx node --conditions=plane3-source examples/two-spaces.ts <space> <url> <folder> <space> <url> <folder>
+ *   node --conditions=plane3-source examples/two-spaces.ts <space> <url> <folder> <space> <url> <folder>
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { bindDaemon, type DaemonLogic, type Ended, openJournal, type SecretStore } from 'plane3';

@@ -3,26 +3,23 @@
 //   node scripts/bootstrap.mjs [--tools] <command> [arguments…]
 //   node scripts/bootstrap.mjs --installed          after a plain "npm ci": takes that as the installation
 //
-// This is plain JavaScript without dependencies, because it runs before any are installed, with the system's node.
+// This is plain JavaScript without dependencies, because it runs before any are installed.
 //   1. installs what running needs, if it is missing or older than the lockfile;
 //   2. puts back the development tools that were there before; with --tools, adds all of them (also tools/package.json);
-//   3. runs the command with the project's own node first on PATH, forwards every signal, and exits like the command.
+//   3. runs the command with the installed tools first on PATH, forwards every signal, and exits like the command.
+import '../bin/check-node.cjs';
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-
-/** The oldest major version of Node.js that runs the source. */
-const SOURCE_NODE = 24;
-const isOldNode = Number.parseInt(process.versions.node, 10) < SOURCE_NODE;
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const modules = join(root, 'node_modules');
 const stamps = { running: join(modules, '.plane3-lock'), tools: join(modules, '.plane3-tools') };
 const installing = join(root, '.installing');
-const ownNodeFirst = { ...process.env, PATH: [join(modules, '.bin'), process.env.PATH].join(delimiter) };
+const firstOnPath = (folder) => ({ ...process.env, PATH: [folder, process.env.PATH].join(delimiter) });
 
 const say = (text) => process.stderr.write(`• plane3: ${text}\n`);
 const fingerprint = () =>
@@ -32,12 +29,13 @@ const fingerprint = () =>
 const installed = (stamp) => existsSync(stamp) && readFileSync(stamp, 'utf8') === fingerprint();
 const has = (program) => existsSync(join(modules, '.bin', program));
 
-function npm(args, env) {
+function npm(args) {
   const quiet = ['--no-audit', '--no-fund', '--loglevel=error'];
+  // On an older Node.js than the one that COTAL_NODEJS names, npm would skip optional packages.
+  const withNode = process.env.COTAL_NODEJS ? firstOnPath(dirname(process.execPath)) : process.env;
   // The variable tells scripts/prepare.mjs that this script finishes the installation.
-  const marked = { ...env, PLANE3_BOOTSTRAP: '1' };
-  // The summary on stdout would count the leftovers of the install script of `node` as removed packages.
-  const run = spawnSync('npm', [...args, ...quiet], { cwd: root, env: marked, stdio: ['ignore', 'ignore', 2] });
+  const env = { ...withNode, PLANE3_BOOTSTRAP: '1' };
+  const run = spawnSync('npm', [...args, ...quiet], { cwd: root, env, stdio: ['ignore', 'ignore', 2] });
   if (run.status === 0) return;
   process.stderr.write(
     `✗ plane3: "npm ${args.join(' ')}" failed (${run.error?.message ?? `exit ${run.status ?? run.signal}`}).\n` +
@@ -105,60 +103,28 @@ function withInstallLock(work) {
   release();
 }
 
-/** The pinned binary needs glibc, which Alpine lacks. There the system's node takes its place, if that can run the source. */
-function ensureNodeStarts() {
-  const own = join(modules, '.bin', 'node');
-  if (!existsSync(own) || spawnSync(own, ['--version']).status === 0) return;
-  const cause =
-    'the Node.js that npm has installed cannot start on this system (on Linux it needs glibc, which Alpine lacks)';
-  // Left there, it would also keep npm's scripts from starting this one.
-  rmSync(own);
-  if (isOldNode || !process.features.typescript) {
-    process.stderr.write(
-      `✗ plane3: ${cause}, and the system's ${process.version} cannot run the source.\n` +
-        `  Install Node.js ${SOURCE_NODE} or later with its support of TypeScript, or install plane3 as a package: npm install git+URL\n`,
-    );
-    process.exit(1);
-  }
-  say(`${cause}; using ${process.execPath}`);
-  symlinkSync(process.execPath, own);
-}
-
 function markInstalled(stamp) {
   // npm does not sync to disk. Without this, the stamp could survive a power cut that left installed files empty.
   if (spawnSync('sync', ['-f', modules]).status !== 0) spawnSync('sync');
   writeFileSync(stamp, fingerprint());
 }
 
-function install(stamp, what, args, env) {
+function install(stamp, what, args) {
   if (installed(stamp)) return;
   say(`installing ${what} …`);
-  npm([...args, '--workspaces', '--include-workspace-root'], env);
-  ensureNodeStarts();
+  npm([...args, '--workspaces', '--include-workspace-root']);
   markInstalled(stamp);
 }
 
-// Unlike `ci`, `install` leaves the files of a running mesh alone. It has to run on the project's node: on an old one,
-// npm skips optional packages that ask for a newer one, such as Vite's native bundler and a relay broker.
+// Unlike `ci`, `install` leaves the files of a running mesh alone.
 const ADD_DEVELOPMENT = ['install', '--no-save', '--include=dev'];
-
-function addRootTools() {
-  npm(ADD_DEVELOPMENT, ownNodeFirst);
-  ensureNodeStarts();
-}
-
-function adoptInstallation() {
-  if (!has('node')) return;
-  ensureNodeStarts();
-  if (isOldNode && has('vitest')) addRootTools();
-  markInstalled(stamps.running);
-}
 
 const asksForTools = process.argv[2] === '--tools';
 const [command, ...args] = process.argv.slice(asksForTools ? 3 : 2);
 
 if (command === '--installed') {
-  withInstallLock(adoptInstallation);
+  // `npm ci --omit=dev` leaves out esbuild, which a clone needs to bundle the short commands.
+  if (has('esbuild')) withInstallLock(() => markInstalled(stamps.running));
   process.exit(0);
 }
 
@@ -166,14 +132,14 @@ if (!installed(stamps.running) || (asksForTools && !installed(stamps.tools))) {
   withInstallLock(() => {
     const wantsTools = asksForTools || existsSync(stamps.tools) || has('wrangler');
     const hadRootTools = has('vitest');
-    install(stamps.running, 'dependencies', ['ci', '--omit=dev'], process.env);
-    if (wantsTools) install(stamps.tools, 'the development tools', ADD_DEVELOPMENT, ownNodeFirst);
-    else if (hadRootTools && !has('vitest')) addRootTools();
+    install(stamps.running, 'dependencies', ['ci', '--omit=dev']);
+    if (wantsTools) install(stamps.tools, 'the development tools', ADD_DEVELOPMENT);
+    else if (hadRootTools && !has('vitest')) npm(ADD_DEVELOPMENT);
   });
 }
 
 if (command !== undefined) {
-  const child = spawn(command, args, { cwd: process.cwd(), env: ownNodeFirst, stdio: 'inherit' });
+  const child = spawn(command, args, { env: firstOnPath(join(modules, '.bin')), stdio: 'inherit' });
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'];
   // A terminal sends SIGINT and SIGHUP to the whole process group. The child already has them and must not get them
   // twice.

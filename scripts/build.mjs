@@ -1,6 +1,4 @@
 // Builds `dist/`: what an installed package runs. Node.js runs no TypeScript below `node_modules`.
-// This is plain JavaScript, so that an install from git needs no other node than the user's. It does not
-// look for one on PATH, where npm puts the pinned Node.js first, also on a system that cannot start it.
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -34,4 +32,4 @@ await writeProject('dist/worker', resolve('src/provider/cloudflare'));
 const examples = readdirSync('examples').filter(
   (name) => name.endsWith('.ts') && !['demo.ts', 'review.ts'].includes(name),
 );
-buildSync({ entryPoints: examples.map((name) => `examples/${name}`), outdir: 'dist/examples', target: 'node20' });
+buildSync({ entryPoints: examples.map((name) => `examples/${name}`), outdir: 'dist/examples', target: 'node26' });

@@ -35,7 +35,7 @@ export async function bundle(root, entry, command, outfile) {
     packages: 'external',
     format: 'cjs',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     supported: { 'dynamic-import': false },
     banner: { js: META },
     plugins: [{ name: 'command', setup }],

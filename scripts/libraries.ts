@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
-import { API } from 'typescript/unstable/sync';
+import { API } from 'typescript/sync';
 import manifest from '../package.json' with { type: 'json' };
 import { ComputedTypes } from './libraries/computed-types.ts';
 import { pagesOf } from './libraries/entries.ts';
@@ -22,7 +22,7 @@ function spellOutTypes(folder: string, files: readonly string[]): void {
   writeFileSync(config, JSON.stringify({ extends: resolve('tsconfig.json'), files, include: [] }));
   const compiler = new API({ cwd: folder });
   try {
-    const [project] = compiler.updateSnapshot({ openProjects: [config] }).getProjects();
+    const [project] = compiler.createSnapshot({ openProjects: [config] }).getProjects();
     const computed = new ComputedTypes(project, files);
     const ours = project.program
       .getSourceFileNames()

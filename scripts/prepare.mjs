@@ -2,8 +2,7 @@
 // `npm ci` and `npm install` in a checkout, which runs from its source and needs no build.
 //
 // It is also the step `prepack`. To install from git, pnpm runs a plain `npm install`, and then `npm run prepack`.
-//
-// npm puts the pinned Node.js first on PATH, also where it cannot start. So all of this runs on the node that runs npm.
+import '../bin/check-node.cjs';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 
@@ -28,6 +27,6 @@ if (builds) {
   if (!existsSync('node_modules/.bin/tsc')) execFileSync('npm', ['install', '--no-save', '--ignore-scripts'], options);
   execFileSync(process.execPath, ['scripts/build.mjs'], options);
 } else if (isPlainInstall) {
-  // Its failure is not one of the install: an install from git also passes here, on systems that cannot run the source.
+  // Its failure is not one of the install: an install from git also passes here.
   spawnSync(process.execPath, ['scripts/bootstrap.mjs', '--installed'], options);
 }

@@ -20,6 +20,7 @@
  * and creates the root actor. `docs/architecture.md` follows one post through them.
  */
 
+import '../bin/node-version.cjs';
 import { type Actor, type AnyActorRef, createActor } from 'xstate';
 import { KnownServers } from './domain/daemon/known-servers.ts';
 import { plainCopy } from './domain/plain-copy.ts';
@@ -149,11 +150,11 @@ export interface DeliveryDaemon {
  */
 export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const setting = readSetting(options);
-  const { space, incarnation, numbers, clock, tally } = setting;
+  const { space, incarnation, numbers, clock, tally, journal } = setting;
   const { nesting, inspect } = options;
 
   // The services that connect to the broker, and that renew the daemon's credential.
-  const start = new Start({ ...plainCopy(options), space, numbers, clock, broker: nesting?.broker });
+  const start = new Start({ ...plainCopy(options), space, numbers, clock, journal, broker: nesting?.broker });
   const renewal = new CredentialRenewal({ ...setting, start });
   // The writer, the reader and the registry of memberships are created anew for each *serving period*, a stretch of
   // time with the lease and one connection. The *fence* blocks their requests as soon as the lease is not certainly

@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The long tests mount disks and enter namespaces. --init reaps the processes that they orphan.
       options: --privileged --init
       volumes:

@@ -64,7 +64,7 @@ export async function copying(
 export async function rest(space: SpaceAtHand, daemon: ChildDaemon, patienceMs = WAIT_MS) {
   const began = performance.now();
   const look = async () => ({ now: await daemon.ask(), broker: heldBy(space.mesh.pid()).cpuMs, at: performance.now() });
-  for (let last = await look(); ; ) {
+  for (let last = await look(); ;) {
     await pause(LOOK_MS);
     const next = await look();
     const share = (ms: number) => ms / (next.at - last.at);

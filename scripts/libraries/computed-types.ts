@@ -1,5 +1,5 @@
 /** Has the compiler spell out the types whose text names no fields, such as `z.infer<…>` or `Page['items'][number]`. */
-import { type Node, SyntaxKind } from 'typescript/unstable/ast';
+import { type Node, SyntaxKind } from 'typescript/ast';
 import {
   type Symbol as Field,
   type Project,
@@ -8,7 +8,7 @@ import {
   SymbolFlags,
   type Type,
   TypeFlags,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 
 /** A longer union is a catalogue, such as that of the error codes, and has a page of its own. */
 const LONGEST_UNION = 40;

@@ -10,7 +10,7 @@ export default defineConfig({
     // Stryker would take a test that Vitest ends for a failure. It has a limit of its own, which it reports apart.
     testTimeout: 0,
     hookTimeout: 0,
-    execArgv: ['--conditions=plane3-source', '--disable-warning=ExperimentalWarning'],
+    execArgv: ['--conditions=plane3-source'],
     experimental: { viteModuleRunner: false, nodeLoader: false },
   },
 });

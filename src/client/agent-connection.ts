@@ -16,7 +16,7 @@ import { isRefusedCredential } from '../services/nats/connection/driver-errors.t
 import { ELECTIONS_MS } from '../services/nats/connection/elections.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { NO_DRIVER_PINGS, type Traffic, watchTraffic } from '../services/nats/connection/traffic.ts';
-import type { Silent } from '../services/ports.ts';
+import type { Journal, Silent } from '../services/ports.ts';
 import { type CredentialSource, Credentials } from './credentials.ts';
 
 export interface AgentConnectionOptions extends CredentialSource {
@@ -25,6 +25,7 @@ export interface AgentConnectionOptions extends CredentialSource {
   readonly credential?: Credential;
   readonly name: string;
   readonly isTimeoutFixed: boolean;
+  readonly journal?: Journal;
   readonly tls?: { readonly caFile?: string; readonly ca?: string };
 }
 

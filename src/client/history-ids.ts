@@ -12,7 +12,7 @@ type Item = { readonly seq: number; readonly msg: Message };
 
 /** The oldest post with this id, so that no later post can take over a thread. It may read the whole history. */
 export async function firstWithId(ask: AskHistory, channel: string, id: string): Promise<number | undefined> {
-  for (let after: number | undefined = 0; after !== undefined; ) {
+  for (let after: number | undefined = 0; after !== undefined;) {
     const page = await ask({ channel, ids: [shortId(id)], after, limit: 1, ...bothSidesOf(channel) });
     const first = page.items[0] ?? page.omitted?.[0];
     if (first !== undefined) return first.seq;

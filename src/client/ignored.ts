@@ -16,8 +16,7 @@ const ofJournals = new WeakMap<object, Ignored>();
 export function ignoredFor(journal: Journal): Ignored {
   // A program may pass anything as its journal, and only an object can be a key.
   const key: object = Object(journal);
-  const ignored = ofJournals.get(key) ?? new Ignored(guardedJournal(journal));
-  ofJournals.set(key, ignored);
+  const ignored = ofJournals.getOrInsertComputed(key, () => new Ignored(guardedJournal(journal)));
   return ignored;
 }
 

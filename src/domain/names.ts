@@ -145,8 +145,7 @@ export const coveredByAny = (patterns: readonly string[], channel: string): bool
   patterns.some((pattern) => covers(pattern, channel));
 
 /** A space in file names: lower-case hex of its UTF-8 bytes. */
-export const spaceKey = (space: string): string =>
-  [...new TextEncoder().encode(space)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+export const spaceKey = (space: string): string => new TextEncoder().encode(space).toHex();
 
 /** Mentions are compared in this form: trimmed and lower-case. */
 export const mentionName = (text: string): string => text.trim().toLowerCase();

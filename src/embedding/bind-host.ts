@@ -34,8 +34,7 @@ export function runsOf(host: AnyActorRef): Readonly<{ [Name in PartName]: Runs[N
 const runPart = (setting: ResolvedHostOptions) =>
   fromCallback<StopRequested, { name: PartName }>(({ input, self, sendBack, receive }) => {
     const part = invokerOf(input);
-    const runs = runsByPart.get(part) ?? {};
-    runsByPart.set(part, runs);
+    const runs = runsByPart.getOrInsert(part, {});
     const stop = new AbortController();
     receive((event) => {
       // As their parent, the effect also hears of the end of the run's machines.

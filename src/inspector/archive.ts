@@ -54,8 +54,7 @@ export class Archive {
 
   #keep(kept: KeptStep): void {
     if (kept.step.ignored) return;
-    const steps = this.#steps.get(kept.life.machine) ?? [];
-    this.#steps.set(kept.life.machine, steps);
+    const steps = this.#steps.getOrInsert(kept.life.machine, []);
     steps.push(kept);
     if (steps.length > 2 * KEPT_STEPS) steps.splice(KEPT_STEPS, 1);
   }

@@ -155,8 +155,7 @@ export class Ring {
   /** Converts a context only once, even if several steps share it. */
   #standingOf({ value, tags, context }: AnyMachineSnapshot): MachineState {
     const raw = context as object;
-    const shown = this.#contexts.get(raw) ?? shownObject(raw, brief);
-    this.#contexts.set(raw, shown);
+    const shown = this.#contexts.getOrInsertComputed(raw, () => shownObject(raw, brief));
     return { value: value as StateValue, states: leavesOf(value), tags: [...tags], context: shown };
   }
 }

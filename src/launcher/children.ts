@@ -269,7 +269,7 @@ function start(options: ChildrenOptions, what: ChildName, awaitsLease: boolean):
 }
 
 /** Node options of every child. The small young generation saves memory when a daemon starts with a large backlog. */
-const NODE_FLAGS = ['--disable-warning=ExperimentalWarning', '--max-semi-space-size=16'];
+const NODE_FLAGS = ['--max-semi-space-size=16'];
 
 /** Node options and the path of the CLI, either from source or from the build. */
 export function programOf(): string[] {

@@ -1,7 +1,6 @@
 /** What agents may post to. The ACL rows have only what they may read. */
 import { readGrant } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { groupedBy } from '../domain/grouped.ts';
 import { ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import { buckets } from '../domain/wire/subjects.ts';
@@ -48,5 +47,5 @@ export async function activeLedgers(
     const row = read.kind === 'found' ? shaped(ledgerSchema, readJson(read.data)) : undefined;
     return row?.state === 'active' ? { ...row, revision: read.revision } : undefined;
   });
-  return groupedBy(rows, ({ lifecycleUid }) => lifecycleUid);
+  return Map.groupBy(rows, ({ lifecycleUid }) => lifecycleUid);
 }

@@ -112,6 +112,7 @@ export async function openManagerProcess(options: ManagerOptions): Promise<Manag
         numbers,
         clock,
         inspect,
+        journal,
         ...(tls && { tls }),
         ...(store && { store }),
       });

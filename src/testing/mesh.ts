@@ -1,4 +1,5 @@
 /** `plane3/testing`: a real mesh for a test. The broker is a process of its own; daemon and manager run in this one. */
+import '../../bin/node-version.cjs';
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { type Agent, connectAgent } from '../client/client.ts';

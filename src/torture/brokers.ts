@@ -90,12 +90,12 @@ export class BrokerServer {
     // Another run may take a free port before this server does, so try another one. A server that had a port keeps it.
     while (outcome.kind === 'port-in-use' && this.#port === 0) outcome = await this.#startOn(await freePort());
     // A port that it had before may be taken for a moment, for example by another run that looks for a free one.
-    for (const end = Date.now() + TIMEOUT_MS; outcome.kind === 'port-in-use' && Date.now() < end; ) {
+    for (const end = Date.now() + TIMEOUT_MS; outcome.kind === 'port-in-use' && Date.now() < end;) {
       await pause(RETRY_MS);
       outcome = await this.#startOn(this.#port);
     }
     // A server does not start on a full disk, so try again until there is room.
-    for (let wasFull = true; outcome.kind === 'exited' && wasFull; ) {
+    for (let wasFull = true; outcome.kind === 'exited' && wasFull;) {
       await pause(RETRY_MS);
       wasFull = this.disk?.isFilled === true;
       outcome = await this.#startOn(this.#port);

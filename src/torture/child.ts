@@ -38,13 +38,7 @@ export class Child {
     const preload = (of.preload ?? []).flatMap((file) => ['--import', file]);
     this.process = spawn(
       process.execPath,
-      [
-        ...(isSource ? ['--conditions=plane3-source'] : []),
-        '--disable-warning=ExperimentalWarning',
-        ...preload,
-        of.file,
-        ...of.words,
-      ],
+      [...(isSource ? ['--conditions=plane3-source'] : []), ...preload, of.file, ...of.words],
       { stdio: ['pipe', of.printed ? 'pipe' : log, log, 'pipe'], env: { ...process.env, ...of.env }, detached: true },
     );
     closeSync(log);

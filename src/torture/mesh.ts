@@ -133,8 +133,7 @@ export class TortureMesh {
 
   /** Opens a connection straight to the broker, not through a proxy. It reconnects by itself. */
   connect(who: 'manager' | 'everything'): Promise<NatsConnection> {
-    const known = this.#open.get(who) ?? this.#dial(who);
-    this.#open.set(who, known);
+    const known = this.#open.getOrInsertComputed(who, () => this.#dial(who));
     return known;
   }
   async #dial(who: 'manager' | 'everything'): Promise<NatsConnection> {

@@ -136,7 +136,7 @@ export class Recorder {
   async readPosts(): Promise<StoredMessage[]> {
     const store = this.#store(streams(this.#space).chat);
     const stored: StoredMessage[] = [];
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const page = await store.page({ filter: '>', after: stored.at(-1)?.seq ?? 0, limit: PAGE });
       if (page.kind !== 'read') throw new Error(page.why);
       stored.push(...page.messages);

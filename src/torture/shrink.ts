@@ -23,7 +23,7 @@ const LONGEST_GAP_MS = 1_500;
 
 export async function shrink({ script, charges, play, deadline, say }: ShrinkOptions): Promise<Script> {
   let shortest = script;
-  for (let parts = 2; shortest.steps.length > 1 && !deadline(); ) {
+  for (let parts = 2; shortest.steps.length > 1 && !deadline();) {
     const size = Math.ceil(shortest.steps.length / parts);
     let isShorter = false;
     for (let from = 0; from < shortest.steps.length && !deadline(); from += size) {

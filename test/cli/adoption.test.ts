@@ -122,7 +122,7 @@ it(
     const posts = late.read({ follow: true })[Symbol.asyncIterator]();
     const expectDelivery = async (text: string) => {
       await alice.post({ channel: 'team.a', text });
-      for (let seen = ''; seen !== text; ) {
+      for (let seen = ''; seen !== text;) {
         const { value } = await posts.next();
         seen = textOf(value.message);
         await value.confirm();

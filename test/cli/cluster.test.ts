@@ -3,10 +3,15 @@ import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync 
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
+import { KnownServers } from '../../src/domain/daemon/known-servers.ts';
 import { confirmLoss } from '../../src/launcher/cluster/leaders.ts';
 import { lossesPath } from '../../src/launcher/rebuild/losses.ts';
-import { readSettings } from '../../src/services/local/broker/saved-settings.ts';
+import { readSettings, trustOf } from '../../src/services/local/broker/saved-settings.ts';
+import { accountsOf, spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { nodeCertificate } from '../../src/services/local/keys/certificates.ts';
+import { fsStore } from '../../src/services/local/keys/fs-store.ts';
+import { Sweeper } from '../../src/services/nats/system/sweep.ts';
+import { Tally } from '../../src/services/tally.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { nodeAt, startNodes, type TestNode } from '../support/nodes.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -110,6 +115,31 @@ it('on a cluster, cotal agent retire succeeds while the manager is frozen, and a
   await healthy();
   await cotal('join', 'team', '--as', 'carol');
   await cotal('agent', 'retire', 'carol');
+});
+
+it('under TLS, neither an eviction nor a scan is complete while a node is silent', { timeout: LONG_MS }, async () => {
+  const { root } = station;
+  const store = fsStore({ root, space: 'main' });
+  const accounts = await spaceKeys({ root, space: 'main', create: false }).then(accountsOf);
+  const dial = { url: nodes[0].url, tls: trustOf(root, readSettings(root)) };
+  // A new one remembers no node from an earlier scan.
+  const sweeper = () =>
+    new Sweeper({
+      source: { store, accounts, dial, nowMs: Date.now },
+      gate: () => undefined,
+      tally: new Tally(),
+      servers: new KnownServers(Date.now),
+    });
+  expect(await sweeper().liveness('local.nobody')).toMatchObject({ liveness: 'gone' });
+  nodes[2].signal('SIGSTOP');
+  try {
+    const [scan, eviction] = await Promise.all([sweeper().liveness('local.nobody'), sweeper().evict(['local.nobody'])]);
+    expect(scan).toMatchObject({ liveness: 'unknown', note: expect.stringContaining('only 2 of 3') });
+    expect(eviction.results).toMatchObject([{ verifiedGone: false }]);
+  } finally {
+    nodes[2].signal('SIGCONT');
+  }
+  await healthy();
 });
 
 it('a cluster loses no post, agent or revocation while each node is killed in turn', { timeout: LONG_MS }, async () => {

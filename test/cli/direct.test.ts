@@ -104,7 +104,7 @@ it('the asker learns that its question was parked or has no reply, without the r
 it('a post whose ids leave no room for a notice is still parked, and one that is gone gets no notice', async () => {
   const [abe, bea] = await all('abe', 'bea');
   const fits = (length: number) => abe.post({ to: 'bea', text: 'x', contextId: 'c'.repeat(length) }).catch(() => {});
-  for (let length = abe.maxPayload - 200; !(await fits(length)); ) length -= 50;
+  for (let length = abe.maxPayload - 200; !(await fits(length));) length -= 50;
   await handle(bea, async (post) => expect(await post.park('too long')).toBe(true));
   await abe.post({ to: 'bea', text: 'purged' });
   await handle(bea, async (post) => {

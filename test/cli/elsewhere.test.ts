@@ -189,6 +189,12 @@ it.each([
   expect(stderr).toContain('***@127.0.0.1');
 });
 
+it('a surplus argument is not repeated, since it may be a secret', LONG, async () => {
+  const { code, stdout, stderr } = await station.run(['status', 's3cret', '--json']);
+  expect([code, stderr]).toEqual([64, expect.stringContaining('Expected 0 arguments but got 1.')]);
+  expect(stdout + stderr).not.toContain('s3cret');
+});
+
 it.each([
   ['agent add bob --read', 'team:a, ops, @bob', 'team:a'],
   ['provider --node-id n --url ws://127.0.0.1:1 --map', 'x.example:ann=local.ann,bob@corp', 'bob@corp'],

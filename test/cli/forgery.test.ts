@@ -1,6 +1,6 @@
 /** eve posts with any headers, subjects and bodies. Nothing changes for alice and bob. The tests build on each other. */
 import { jetstream } from '@nats-io/jetstream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { type Agent, type Message, textOf } from '../../src/client/client.ts';
 import { addAgent, type IssuedAgent } from '../../src/manager/embed.ts';
@@ -56,9 +56,9 @@ async function cotal(line: string, code = 0) {
 const evePosts = (posts: readonly RawPost[]) => postRaw(mesh.url, issued.eve.creds, posts);
 
 /** Each round has other posts. They are not shrunk, because the store keeps them. */
-function eveForges(replyTo: string): Promise<void> {
+async function eveForges(replyTo: string): Promise<void> {
   const seed = SEED * 100 + rounds++;
-  return evePosts(fc.sample(forgeries(replyTo), { seed, numRuns: POSTS_IN_A_ROUND, unbiased: true }));
+  return evePosts(await fc.sample(forgeries(replyTo), { seed, numRuns: POSTS_IN_A_ROUND, plugins: [fc.unbiased()] }));
 }
 
 const lineOf = (message: Message): string => `${message.from.id}: ${textOf(message)}`;

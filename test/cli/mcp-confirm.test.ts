@@ -26,7 +26,7 @@ it('cotal mcp --confirm explicit leaves a shown post pending until the model con
   const { channel, reader, writer } = await reading('holder', ...posted);
   const { client, call } = await application('holder', { confirm: 'explicit' });
   const shown: Answer['posts'] = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const answer = await call('inbox');
     expect(answer.unconfirmed).toBe(shown.push(...answer.posts));
     more = answer.more === true;

@@ -1,5 +1,5 @@
 /** A name that MCP has shown leads back to its own post, or is refused. The model here only repeats what it was shown. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { exactId, spelledId } from '../../src/connectors/mcp/spelled-ids.ts';
 import { addAgent } from '../../src/manager/embed.ts';
@@ -18,10 +18,10 @@ const OWN_IDS = ENDS.flatMap((end) => [`job ${end}`, `${'x'.repeat(60)}${end}`])
 const IDS = [...OWN_IDS, ...ENDS.flatMap((end) => [182, 199, 250].map((length) => `${'x'.repeat(length)}${end} more`))];
 const direct = async (name: string) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
 
-it('every id has a well-formed spelling that leads back to it', () => {
+it('every id has a well-formed spelling that leads back to it', async () => {
   const id = fc.array(fc.constantFrom(...ENDS, 'd83c', 'fffd', 'ff', 'd')).map((pieces) => pieces.join(''));
   const isKept = (each: string) => spelledId(each).isWellFormed() && exactId(spelledId(each)) === each;
-  fc.assert(fc.property(id, isKept), { numRuns: 10_000 });
+  await fc.assert(fc.property(id, isKept), { numRuns: 10_000 });
 });
 
 it('a reply by a shown id answers and confirms its own post, and keeps its context', async () => {

@@ -1,6 +1,6 @@
 /** A character that a reader's parser refuses in one post does not hide the other posts from that reader. */
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { applicationsOf } from '../support/mcp.ts';
@@ -80,7 +80,7 @@ it('Python splits --json into whole records, and still gets the bytes of a Latin
 });
 
 it('jq and Python read every post of inbox --json, whatever its strings are', async () => {
-  const texts = fc.sample(oddText, 100);
+  const texts = await fc.sample(oddText, 100);
   await mesh.pending(
     'random',
     texts.map((text) => ({ data: { [text]: text } })),

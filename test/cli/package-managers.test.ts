@@ -16,7 +16,7 @@ const tarball = join(folder, 'plane3.tgz');
 const stations: Workstation[] = [];
 const tool = (name: string) => join(folder, 'tools/node_modules/.bin', name);
 const settings = {
-  PATH: [tool(''), pathOfUser(process.execPath)].join(delimiter),
+  PATH: [tool(''), pathOfUser()].join(delimiter),
   // At Go's default, tsc spends a third of its time collecting garbage.
   GOGC: '400',
   // Beside four other test files, a daemon in Yarn's default layout can take longer than the usual 20 s to start.

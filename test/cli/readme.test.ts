@@ -27,7 +27,7 @@ it('the README’s examples run one after the other: the post to an absent membe
   // His file sorts between those of alice and carl.
   expect(await station.shell('cotal agent add bob')).toMatchObject({ code: 0 });
   const program = blocksOf('README.md', 'js').find((block) => block.includes('plane3/client'));
-  const [, flag, files] = /^npx node (\S+) hello\.mjs \S+ (.+?) +#/m.exec(blocksOf('README.md', 'sh').join(''));
+  const [, flag, files] = /^node (\S+) hello\.mjs \S+ (.+?) +#/m.exec(blocksOf('README.md', 'sh').join(''));
   const [url] = /nats:\/\/[\d.:]+/.exec(stdout + stderr);
   const words = [flag, '--input-type=module', '--eval', program, 'hello.mjs', url];
   const paths = files.split(' ').flatMap((pattern) => globSync(join(station.root, pattern)).sort());

@@ -62,12 +62,10 @@ it('a bundled file knows its own place, and a stack trace names its functions', 
 });
 
 it('bin/cotal passes on the variables of its caller unchanged, whatever they are called', () => {
-  cpSync('bin/cotal', at('bin/cotal'));
+  cpSync('bin', at('bin'), { recursive: true });
   write('node_modules/.plane3-lock', '');
   write('package-lock.json', '{}');
   write('scripts/bootstrap.mjs', '');
-  mkdirSync(at('node_modules/.bin'));
-  symlinkSync(process.execPath, at('node_modules/.bin/node'));
   symlinkSync('bin/cotal', at('link'));
   command('process.stdout.write(JSON.stringify(process.env));');
   const words = readFileSync('bin/cotal', 'utf8').match(/\b[a-z][a-zA-Z]*\b/g);

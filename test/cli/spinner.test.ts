@@ -9,7 +9,7 @@ it.each([
   (_, done, bar) => {
     const module = new URL('../../src/cli/shared/progress.ts', import.meta.url).href;
     const script = `process.stderr.isTTY = true; new (await import('${module}')).Progress().say('starting', ${done});`;
-    const args = ['--disable-warning=ExperimentalWarning', '--input-type=module', '--eval', script];
+    const args = ['--input-type=module', '--eval', script];
     const { stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
     expect(stderr).toBe(`\r\x1b[2K⠋ ${bar}starting …\r`);
   },

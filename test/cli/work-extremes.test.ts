@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync
 import { join } from 'node:path';
 import { credsAuthenticator } from '@nats-io/nats-core';
 import { connect } from '@nats-io/transport-node';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { carriedSize } from '../../src/domain/wire/entry.ts';
@@ -130,7 +130,7 @@ it.each([
   });
   // Each worker gets other posts.
   const seed = fc.readConfigureGlobal().seed + name.charCodeAt(0);
-  await fc.assert(property, { seed, numRuns: 8, unbiased: true, endOnFailure: true });
+  await fc.assert(property, { seed, numRuns: 8, plugins: [fc.unbiased()], endOnFailure: true });
   // The worker has had every one of them.
   await until(
     () => worker.stderr().match(/^[✓✗] /gm)?.length === 2 * count,

@@ -7,16 +7,6 @@ import { storageContract } from './storage.ts';
 
 storageContract('node:sqlite', async () => sqliteStorage(openSqlite(':memory:')));
 
-it('opening SQLite on an old Node.js without process.getBuiltinModule throws an error that names the version needed', () => {
-  const { getBuiltinModule } = process;
-  Object.assign(process, { getBuiltinModule: undefined });
-  try {
-    expect(() => openSqlite(':memory:')).toThrow('it needs Node.js 22.13 or later');
-  } finally {
-    Object.assign(process, { getBuiltinModule });
-  }
-});
-
 describe('migrations', () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-migrations-'));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));

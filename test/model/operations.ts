@@ -4,7 +4,7 @@
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Agent } from '../../src/client/client.ts';
 import type { Mesh } from './mesh.ts';
 import {

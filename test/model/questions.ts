@@ -156,7 +156,7 @@ export class Questions {
     await post.confirm();
     const isOver = (error): boolean => ['client.closed', 'direct.unknown'].includes(error.code);
     void (async () => {
-      for (let ms = 3_500; !(await pause(ms).then(reply).catch(isOver)); ) ms = 200;
+      for (let ms = 3_500; !(await pause(ms).then(reply).catch(isOver));) ms = 200;
     })();
   }
 
@@ -170,7 +170,7 @@ export class Questions {
       this.#mesh.until(async () => {
         const open = all.filter(({ end }) => end === undefined).map(({ id }) => id);
         if (open.length > 0) return `${open.join(', ')} never ended`;
-        for (let page = { items: [], after: 0, more: true }; page.more; ) {
+        for (let page = { items: [], after: 0, more: true }; page.more;) {
           page = await asker.peek({ after: page.after });
           for (const { replyTo, direct } of page.items.map(({ msg }) => msg)) {
             const question = this.#all.get(replyTo);

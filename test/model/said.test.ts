@@ -30,7 +30,7 @@ type Change = keyof typeof changes;
 /** Always goes the shortest way to a change that was not yet made in its state. */
 function walk(): Change[] {
   const [steps, made] = [[] as Change[], new Set<string>()];
-  for (let ways = [{ state: START, way: [] as Change[] }], seen = new Set<string>(); ways.length > 0; ) {
+  for (let ways = [{ state: START, way: [] as Change[] }], seen = new Set<string>(); ways.length > 0;) {
     const { state, way } = ways.shift();
     const key = JSON.stringify(state);
     const all = Object.keys(changes) as Change[];

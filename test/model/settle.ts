@@ -58,7 +58,7 @@ async function checkHistory(model: Model, mesh: Mesh): Promise<void> {
 export async function parkedKeys(model: Model, name: Name, agent: Agent): Promise<Map<string, number>> {
   const expected = model.agents[name].texts('parked');
   const keys = new Map<string, number>();
-  for (let page = { items: [], after: 0, more: expected.length > 0 }; page.more; ) {
+  for (let page = { items: [], after: 0, more: expected.length > 0 }; page.more;) {
     page = await agent.parked({ after: page.after });
     for (const { key, msg } of page.items) keys.set(client.textOf(msg).trimEnd(), key);
   }

@@ -1,5 +1,5 @@
 /** Random operations on trees of child jobs. `MODEL_SEED` chooses another scenario. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Mesh } from './mesh.ts';
 import { HISTORY, steps, Trees } from './trees.ts';
@@ -29,7 +29,7 @@ it(`trees three deep repeat no finished child, end no live one, and leave no orp
   try {
     await mesh.up('--history', `${HISTORY}`);
     await trees.begin();
-    const drawn = fc.sample(steps, { seed, numRuns: STEPS, unbiased: true });
+    const drawn = await fc.sample(steps, { seed, numRuns: STEPS, plugins: [fc.unbiased()] });
     for (const [name, ...args] of [...OPENING, ...drawn, ['finish']]) {
       mesh.note(JSON.stringify([name, ...args]));
       await trees[name](...args);

@@ -8,7 +8,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Agent } from '../../src/client/client.ts';
 import { expireDeliveries } from '../support/redelivery.ts';
 import type { Mesh } from './mesh.ts';

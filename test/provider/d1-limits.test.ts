@@ -39,7 +39,7 @@ afterEach(async () => {
 
 /** A send without frames makes no call, and is answered after the jobs before it. A page queues the next one. */
 async function quiet(): Promise<Usage> {
-  for (let last = await stage.usage(); ; ) {
+  for (let last = await stage.usage(); ;) {
     await stage.send({ ...site.at, provider: 'nobody', frames: [] });
     const now = await stage.usage();
     if (now.calls === last.calls) return now;

@@ -1,6 +1,6 @@
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -22,6 +22,7 @@ beforeEach(() => {
   root = join(folder, 'root');
   disk = Disk.mount({ folder: root, image: join(folder, 'image'), sizeMiB: 16 });
   mkdirSync(join(root, 'scripts'));
+  cpSync(dirname(COTAL), join(root, 'bin'), { recursive: true });
   copyFileSync(BOOTSTRAP, join(root, 'scripts', 'bootstrap.mjs'));
   writeFileSync(join(root, 'package-lock.json'), '{}');
   disk.sync();
@@ -82,13 +83,11 @@ it('the bootstrap script marks the dependencies as installed only once they are 
   expect(readFileSync(dependency(), 'utf8')).toBe('whole\n');
 });
 
-/** A checkout with `bin/cotal`, whose `node` does nothing. */
+/** A checkout with `bin/cotal`, whose commands do nothing. */
 function checkout(): string {
-  const cotal = join(root, 'bin', 'cotal');
-  for (const name of ['bin', 'src', 'node_modules/.bin']) mkdirSync(join(root, name), { recursive: true });
-  copyFileSync(COTAL, cotal);
-  writeFileSync(join(root, 'node_modules/.bin/node'), '#!/bin/sh\n', { mode: 0o755 });
-  return cotal;
+  for (const name of ['src/cli', 'node_modules/.bin']) mkdirSync(join(root, name), { recursive: true });
+  for (const name of ['src/cli/cotal.ts', 'node_modules/.bin/esbuild']) writeFileSync(join(root, name), '');
+  return join(root, 'bin', 'cotal');
 }
 
 it('bin/cotal reinstalls changed dependencies at the next up, and for no other command', async () => {
@@ -143,21 +142,4 @@ it('bin/cotal still runs after a git pull when the checkout is read-only', async
   writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');
   execFileSync('mount', ['-o', 'remount,ro', root]);
   expect(await once(bootstrap('', [cotal, 'up']), 'exit')).toEqual([0, null]);
-});
-
-/** Runs `bin/cotal` where npm installs a node whose loader is missing, as on Alpine. */
-function withoutGlibc(env = {}) {
-  const cotal = checkout();
-  mkdirSync(join(root, 'src/cli'), { recursive: true });
-  writeFileSync(join(root, 'src/cli/cotal.ts'), "console.log('runs' as string);");
-  writeFileSync(join(root, 'node_modules/.bin/node'), '#!/lib/no-such-loader\n');
-  writeFileSync(join(folder, 'npm'), '#!/bin/sh\n', { mode: 0o755 });
-  const PATH = [folder, dirname(process.execPath), process.env.PATH].join(':');
-  return spawnSync(cotal, ['up'], { env: { PATH, ...env }, encoding: 'utf8' });
-}
-
-it('where the pinned Node.js cannot start, bin/cotal names cause and remedy until that of the system runs the source', () => {
-  const stderr = expect.stringMatching(/needs glibc.*cannot run the source.\n {2}Install Node.js 24/);
-  expect(withoutGlibc({ NODE_OPTIONS: '--no-strip-types' })).toMatchObject({ status: 1, stderr });
-  expect(withoutGlibc()).toMatchObject({ status: 0, stdout: 'runs\n' });
 });

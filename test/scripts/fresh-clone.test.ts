@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commitWorkingTree, findNode, pathOfUser } from '../support/installs.ts';
+import { commitWorkingTree, pathOfUser } from '../support/installs.ts';
 import { filesMatching } from '../support/scan.ts';
 import { toolOf } from '../support/tools.ts';
 
 const LONG = 900_000;
-const { engines, devDependencies, version } = JSON.parse(readFileSync('package.json', 'utf8'));
+const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
 const folder = mkdtempSync(join(tmpdir(), 'plane3-clone-'));
 let repository: string;
 
@@ -19,9 +19,9 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Before the tests of a suite, clones the project and runs `npm ci` as a user who has that node. */
-function freshClone(name: string, nodeOf: () => string) {
-  const clone = join(folder, name);
+/** Before the tests of a suite, clones the project and runs `npm ci` as a user does. */
+function freshClone() {
+  const clone = join(folder, 'clone');
   const ours = /^(npm_(?!config_(registry|cache)$)|vitest|NODE_(ENV|COMPILE_CACHE)$|FORCE_COLOR$)/i;
   const env = Object.fromEntries(Object.entries(process.env).filter(([variable]) => !ours.test(variable)));
   const attempt = (line: string) => spawnSync('sh', ['-c', `${line} 2>&1`], { cwd: clone, env, encoding: 'utf8' });
@@ -32,30 +32,11 @@ function freshClone(name: string, nodeOf: () => string) {
   };
   beforeAll(() => {
     // At Go's default, tsc spends a third of its time collecting garbage.
-    Object.assign(env, { PATH: pathOfUser(nodeOf()), NO_COLOR: '1', GOGC: '400' });
+    Object.assign(env, { PATH: pathOfUser(), NO_COLOR: '1', GOGC: '400' });
     execFileSync('git', ['clone', '--quiet', repository, clone]);
     run('npm ci --prefer-offline');
   }, LONG);
   return { attempt, run, has: (path: string) => existsSync(join(clone, path)) };
-}
-
-function runsThePathTests({ run }): void {
-  it('scripts run on the pinned Node.js', () => {
-    expect(run('npx node --version')).toBe(`v${devDependencies.node}\n`);
-  });
-
-  it('vitest prints the paths of the provider link', () => {
-    const printed = run('npx vitest run paths/provider/provider-link --reporter=verbose');
-    expect(printed).toMatch(/✓ .*Disconnected → TransportConnected → Registering → Ready/);
-    expect(printed).toMatch(/✓ .*all \d+ generated paths run on a live actor/);
-    expect(printed).toMatch(/✓ .*invariant H2: before Ready only node.register is sent/);
-  });
-
-  it('bin/cotal runs at once, and neither installs nor removes a package', () => {
-    const before = run('ls node_modules node_modules/@*');
-    expect(run('bin/cotal --version')).toBe(`${version}\n`);
-    expect(run('ls node_modules node_modules/@*')).toBe(before);
-  });
 }
 
 it('no unit, path or broker test imports a package that npm ci leaves out', () => {
@@ -76,15 +57,21 @@ it('no unit, path or broker test imports a package that npm ci leaves out', () =
   expect(importers.map(([file]) => file)).toEqual([]);
 });
 
-describe('a fresh clone on Node.js 24', () => {
-  runsThePathTests(freshClone('pinned', () => process.execPath));
-});
+describe('a fresh clone', { timeout: LONG }, () => {
+  const { attempt, run, has } = freshClone();
 
-// The scripts run on the pinned Node.js in either clone, so once is enough. `npm test` runs all unit and path tests.
-describe('a fresh clone on the oldest Node.js', { timeout: LONG }, () => {
-  const clone = freshClone('oldest', () => findNode(engines.node.replace('>=', '')));
-  const { attempt, run, has } = clone;
-  runsThePathTests(clone);
+  it('vitest prints the paths of the provider link', () => {
+    const printed = run('npx vitest run paths/provider/provider-link --reporter=verbose');
+    expect(printed).toMatch(/✓ .*Disconnected → TransportConnected → Registering → Ready/);
+    expect(printed).toMatch(/✓ .*all \d+ generated paths run on a live actor/);
+    expect(printed).toMatch(/✓ .*invariant H2: before Ready only node.register is sent/);
+  });
+
+  it('bin/cotal runs at once, and neither installs nor removes a package', () => {
+    const before = run('ls node_modules node_modules/@*');
+    expect(run('bin/cotal --version')).toBe(`${version}\n`);
+    expect(run('ls node_modules node_modules/@*')).toBe(before);
+  });
 
   it('npm run build writes the package', () => {
     expect(has('dist')).toBe(false);

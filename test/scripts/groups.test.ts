@@ -49,7 +49,9 @@ it('npm test opens the workspace of the last release', () => {
 
 it('npm test checks all that npm run lint and npm run typecheck do', () => {
   const { lint, typecheck } = JSON.parse(readFileSync('package.json', 'utf8')).scripts;
-  const lines = groups.flatMap(({ long, commands = [] }) => (long ? [] : commands));
+  const quick = groups.flatMap(({ long, commands = [] }) => (long ? [] : commands));
+  // The bootstrap script makes this check for `npm test`.
+  const lines = ['node bin/check-node.cjs', ...quick];
   const isRun = (command: string) => lines.some((line) => `${line} `.includes(`${command} `));
   expect([lint, typecheck].flatMap((script) => script.split(' && ')).filter((each) => !isRun(each))).toEqual([]);
 });

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { API } from 'typescript/unstable/sync';
+import { API } from 'typescript/sync';
 import { expect, it, onTestFinished } from 'vitest';
 import { withDefaults } from '../../src/client/working/rules.ts';
 import { errorCatalogue } from '../../src/domain/errors/catalogue.ts';
@@ -96,7 +96,7 @@ it('every example compiles in a project that has installed plane3, and a wrong o
   // The compiler is asked about the examples alone. The command `tsc` would check all of `src` with them.
   const compiler = new API({ cwd: folder });
   onTestFinished(() => compiler.close());
-  const [{ program }] = compiler.updateSnapshot({ openProjects: [config] }).getProjects();
+  const [{ program }] = compiler.createSnapshot({ openProjects: [config] }).getProjects();
   const errors = programs.flatMap(({ heading, file }) =>
     [...program.getSyntacticDiagnostics(file), ...program.getSemanticDiagnostics(file)].map(
       ({ text }) => `${heading}: ${text}`,

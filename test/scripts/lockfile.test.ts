@@ -30,10 +30,10 @@ it('the lockfile names no registry', () => {
   expect(installed.filter(([, { resolved }]) => resolved !== undefined)).toEqual([]);
 });
 
-it('of the development tools, npm start installs only node and esbuild, in the versions that npm ci installs', () => {
+it('of the development tools, npm start installs only esbuild, in the version that npm ci installs', () => {
   const [root, tools] = [read('package.json'), read('tools/package.json')];
   const names = Object.keys({ ...root.devDependencies, ...tools.devDependencies });
   const kept = installed.filter(([path, { dev }]) => !dev && names.includes(path.replace('node_modules/', '')));
-  expect(kept.map(([path]) => nameOf(path))).toEqual(['esbuild', 'node']);
+  expect(kept.map(([path]) => nameOf(path))).toEqual(['esbuild']);
   expect(root.devDependencies).toMatchObject(tools.dependencies);
 });

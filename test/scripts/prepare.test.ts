@@ -1,4 +1,4 @@
-/** When npm builds the package, and on which Node.js. The build itself is tested by `test/cli/package.test.ts`. */
+/** When npm builds the package. The build itself is tested by `test/cli/package.test.ts`. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,17 +23,18 @@ function write(path: string, text: string): void {
   writeFileSync(join(root, path), text, { mode: 0o755 });
 }
 
-/** A project with our scripts, whose build needs a tool. Its pinned Node.js runs these lines of shell. */
-function project(node = `exec "${process.execPath}" "$@"`): void {
+/** A project with our scripts, whose build needs a tool. */
+function project(): void {
   const { scripts } = JSON.parse(readFileSync('package.json', 'utf8'));
-  const devDependencies = { tool: 'file:tool', node: 'file:node' };
+  const devDependencies = { tool: 'file:tool', esbuild: 'file:esbuild' };
   write('package.json', JSON.stringify({ name: 'small', version: '1.0.0', scripts, devDependencies }));
-  write('node/package.json', JSON.stringify({ name: 'node', bin: { node: 'start' } }));
-  write('node/start', `#!/bin/sh\n${node}\n`);
+  write('esbuild/package.json', JSON.stringify({ name: 'esbuild', bin: { esbuild: 'start' } }));
+  write('esbuild/start', '#!/bin/sh\n');
   write('tool/package.json', '{}');
   write('tool/index.js', "require('node:fs').appendFileSync('built', 'once')");
   write('scripts/build.mjs', "import 'tool'");
-  for (const script of ['scripts/prepare.mjs', 'scripts/bootstrap.mjs']) cpSync(script, join(root, script));
+  for (const path of ['scripts/prepare.mjs', 'scripts/bootstrap.mjs', 'bin'])
+    cpSync(path, join(root, path), { recursive: true });
 }
 
 it('the prepare script builds the package on npm pack in a fresh clone, but not on npm ci', () => {
@@ -42,7 +43,7 @@ it('the prepare script builds the package on npm pack in a fresh clone, but not 
   npm('ci');
   expect(existsSync(join(root, 'built'))).toBe(false);
   rmSync(join(root, 'node_modules'), { recursive: true });
-  expect(JSON.parse(npm('pack', '--dry-run', '--json'))[0].files[0].path).toBe('built');
+  expect(JSON.parse(npm('pack', '--dry-run', '--json'))[0].files.map(({ path }) => path)).toContain('built');
   expect(readFileSync(join(root, 'built'), 'utf8')).toBe('once');
 });
 
@@ -64,16 +65,9 @@ it('the dependencies count as installed after npm install, but not after a run t
   expect(existsSync(stamp)).toBe(false);
 });
 
-it('where the pinned Node.js cannot start, an install from git builds the package', () => {
-  project('exit 127');
+it('an install from git builds the package', () => {
+  project();
   writeFileSync(join(folder, 'package.json'), '{}');
   npmIn(folder, 'install', '--allow-git=all', `git+file://${commitWorkingTree(folder, root)}`);
   expect(readFileSync(join(folder, 'node_modules/small/built'), 'utf8')).toBe('once');
-});
-
-it('where the pinned Node.js cannot start, the scripts of a clone run on that of the system after npm install', () => {
-  project('exit 127');
-  npm('install');
-  npm('run', 'build');
-  expect(existsSync(join(root, 'built'))).toBe(true);
 });

@@ -1,5 +1,5 @@
 /** The agent eve, who posts within her grants but chooses every byte. Her texts are Latin-1: a character is a byte. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readCreds } from '../../src/services/credential.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 

@@ -22,13 +22,15 @@ const ENTRY = join(__dirname, '../../src/cli/cotal.ts');
 const SHORT = join(__dirname, '../../bin/short.cjs');
 
 const [, main, command] = process.argv;
-// Another preload may change a module, which a bundle would not see.
-const preloads = `${process.env.NODE_OPTIONS} ${process.execArgv.join(' ')}`.match(/(^| )(-r|--require|--import)\b/g);
+// Another preload may change a module, which a bundle would not see. That of `bin/cotal` does not.
+const flags = `${process.env.NODE_OPTIONS} ${process.execArgv.join(' ')}`;
+const preloads = flags.match(/(^| )(-r|--require|--import)\b(?!=\S*check-node\.cjs)/g);
 
 if (main === ENTRY && COMMANDS.includes(command) && preloads?.length === 1) {
   process.argv.splice(2, 0, command);
   const hooks = registerHooks({
-    resolve() {
+    resolve(specifier, context, next) {
+      if (!specifier.endsWith('/cotal.ts')) return next(specifier, context);
       hooks.deregister();
       return { url: pathToFileURL(SHORT).href, shortCircuit: true };
     },

@@ -1,5 +1,5 @@
 /** Strings that readers of JSON lines have trouble with. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** A text that ends in an unpaired surrogate. */
 export const HALF = 'build passed 🎉'.slice(0, 14);

@@ -59,7 +59,7 @@ export async function outrunsThroughKills({ ws, url }, sender: Agent, members: A
   const [texts, refused] = [[] as string[], new Map<string, string>()];
   let areKilled = false;
   const postUntilRefused = async () => {
-    for (const left = upTo(2_000); left.length > 0; ) {
+    for (const left = upTo(2_000); left.length > 0;) {
       const next = left.splice(0, 100);
       texts.push(...next);
       const refusals = await burst(sender, channel, next, 50);

@@ -23,7 +23,7 @@ export const isReused = (words: readonly unknown[]): boolean => idle !== undefin
 const startHost = (): ChildProcess =>
   fork(new URL('command-host.ts', import.meta.url), {
     cwd: tmpdir(),
-    execArgv: ['--conditions=plane3-source', '--preserve-symlinks', '--disable-warning=ExperimentalWarning'],
+    execArgv: ['--conditions=plane3-source', '--preserve-symlinks'],
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
 

@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Prefix } from '@nats-io/nkeys';
-import { Codec } from '@nats-io/nkeys/lib/codec.js';
 import { spaceKey } from '../../src/domain/names.ts';
 import { readCreds, signJwt } from '../../src/services/credential.ts';
+import { keyText } from '../../src/services/key-codec.ts';
 import { operatorKeys } from '../../src/services/local/keys/auth-store.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { parseDriverError } from '../../src/services/nats/connection/driver-errors.ts';
@@ -16,7 +16,7 @@ export const keysPath = (root: string): string => join(root, '.cotal', 'auth', `
 export async function plantRevocations(root: string, count: number): Promise<void> {
   const file = JSON.parse(readFileSync(keysPath(root), 'utf8'));
   for (let nth = 0; nth < count; nth++) {
-    file.revoked[Buffer.from(Codec.encode(Prefix.User, randomBytes(32))).toString()] = 1_700_000_000;
+    file.revoked[keyText([Prefix.User], randomBytes(32))] = 1_700_000_000;
   }
   const { plane3: _, ...claims } = JSON.parse(Buffer.from(file.accountJwt.split('.')[1], 'base64url').toString());
   const { operator } = await operatorKeys({ root, create: false });

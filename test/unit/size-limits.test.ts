@@ -190,7 +190,7 @@ describe.each([
     const acl = { kind: 'grant', allow: ['>'], issued: ['>'] };
     const scope = scopeOf({ membership: () => undefined }, { member: ann, acl }, { channel: 'ops' });
     const pages = [];
-    for (let next = first; next !== undefined; ) {
+    for (let next = first; next !== undefined;) {
       const page = await readHistory({ ...serving.ports, space: SPACE }, scope, {
         channel: 'ops',
         limit: 200,

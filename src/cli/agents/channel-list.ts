@@ -1,6 +1,5 @@
 /** `cotal channel list`: lists every channel that was configured or has posts or members, with its class. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { groupedBy } from '../../domain/grouped.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, effectiveClass } from '../../domain/wire/rows.ts';
@@ -26,7 +25,7 @@ export const define: Define = (command, frame) => {
           Promise.all([postsOf(opened, space), durableMembers({ connection: opened.connection, space })]),
         ),
       ]);
-      const joined = groupedBy(memberships, ({ channel }) => channel);
+      const joined = Map.groupBy(memberships, ({ channel }) => channel);
       const defaults = rows.get(CHANNEL_DEFAULTS);
       const names = [...new Set([...rows.keys(), ...posts.keys(), ...joined.keys()])]
         .filter((name) => name !== CHANNEL_DEFAULTS)

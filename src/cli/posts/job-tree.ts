@@ -12,7 +12,6 @@ import {
 } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { groupedBy } from '../../domain/grouped.ts';
 import { idText, terminalLine } from '../../domain/terminal-text.ts';
 import { unkeptText } from '../../domain/wire/kept.ts';
 import { DEPTH_MAX } from '../../domain/wire/link.ts';
@@ -33,7 +32,7 @@ function withDaemon<T>(call: Call, work: (daemon: Daemon) => Promise<T>): Promis
 
 async function readAll(daemon: Daemon, search: ArgsOf<'findJobs'>): Promise<FoundPost[]> {
   const posts: FoundPost[] = [];
-  for (let page = { after: 0, more: true }; page.more; ) {
+  for (let page = { after: 0, more: true }; page.more;) {
     const answer = await askAdmin(daemon, 'findJobs', { ...search, after: page.after });
     if (answer.kind !== 'answered') throw new Plane3Error('job.no-tree', { reason: whyNot(answer) });
     posts.push(...answer.data.items);
@@ -125,7 +124,7 @@ function foldedText(out: Output, jobs: readonly TreeJob[]): string {
   const who = agents.length > NAMED ? `${agents.length} agents` : agents.join(', ');
   const below = bottomUp(jobs).length - jobs.length;
   const count = `(${jobs.length} jobs${below > 0 ? `, and ${below} below them` : ''})`;
-  const ends = [...groupedBy(jobs, ({ state, why }) => why ?? state)].map(([end, { length }]) => `${length} ${end}`);
+  const ends = [...Map.groupBy(jobs, ({ state, why }) => why ?? state)].map(([end, { length }]) => `${length} ${end}`);
   return `${out.paint('bold', who)} ${out.paint('dim', count)}: ${ends.join(', ')}`;
 }
 

@@ -1,9 +1,9 @@
 /** Copies the database while it may be served. `cp` would miss what is still in its write-ahead log. */
 import { existsSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { DatabaseSync } from 'node:sqlite';
+import { DatabaseSync } from 'node:sqlite';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { sqliteFor, WAIT_FOR_LOCKS } from '../../provider/storage/sqlite.ts';
+import { LOCK_WAIT_MS } from '../../provider/storage/sqlite.ts';
 import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/workspace/files.ts';
 
 /**
@@ -54,12 +54,11 @@ function valueIn(file: string, query: string): unknown {
 
 /** Without migrations: an older server may be serving it. */
 function openAsItIs(file: string): DatabaseSync {
-  const { DatabaseSync } = sqliteFor(file);
   let database: DatabaseSync | undefined;
   try {
     if (!existsSync(file)) throw new Error('there is no such file');
-    database = new DatabaseSync(file);
-    database.exec(`${WAIT_FOR_LOCKS}; PRAGMA synchronous = FULL; SELECT 1 FROM schema_migrations, deliveries LIMIT 0`);
+    database = new DatabaseSync(file, { timeout: LOCK_WAIT_MS });
+    database.exec('PRAGMA synchronous = FULL; SELECT 1 FROM schema_migrations, deliveries LIMIT 0');
     return database;
   } catch (error) {
     database?.close();

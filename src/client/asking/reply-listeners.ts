@@ -52,9 +52,7 @@ export class ReplyListeners {
     const subscription = this.#byChannel.get(channel) ?? this.#subscribe(channel);
     const { byId, lose } = subscription;
     clearTimeout(subscription.idle);
-    const listeners = byId.get(id) ?? new Set();
-    listeners.add(listener);
-    byId.set(id, listeners);
+    const listeners = byId.getOrInsert(id, new Set()).add(listener);
     subscription.bound ??= this.#setting.link.flushWhileUp();
     // If the connection is down, only this new question fails. Questions that were already sent keep waiting.
     void subscription.bound.then((isBound) => {

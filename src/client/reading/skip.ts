@@ -28,7 +28,7 @@ export async function* skipPages(
   checkArgument('upTo', named, aWholeNumber(0, Number.MAX_SAFE_INTEGER));
   let [skipped, kept] = [0, 0];
   let [floor, advancedAt] = [0, performance.now()];
-  for (let page = { upTo: named, after: 0, more: true }; page.more; ) {
+  for (let page = { upTo: named, after: 0, more: true }; page.more;) {
     const next = await daemon.ask('skipPosts', { channel, upTo: page.upTo, after: page.after }, options);
     const isStill = next.more && next.after <= page.after;
     const writer = isStill ? await daemon.ask('writerFloor', {}, options) : { floor };

@@ -53,7 +53,7 @@ async function search(
   const own = new Set(keeper.held);
   const found: AddressedPost[] = [];
   try {
-    for (let after = 0; room(found) >= 0; ) {
+    for (let after = 0; room(found) >= 0;) {
       // If the answer is full, one further post only shows that there are more.
       const page = await (room(found) > 0
         ? keeper.addressed(agent, { after, limit: room(found), signal })

@@ -113,10 +113,7 @@ export class McpAsk {
     const ended = new AbortController();
     // A post that `ask` has heard counts as shown, so from then on no crossed post may end the call without it.
     const heard = new AbortController();
-    let endEarly = (_: Omit<Answer, 'id'>): void => {};
-    const early = new Promise<Omit<Answer, 'id'>>((resolve) => {
-      endEarly = resolve;
-    });
+    const { promise: early, resolve: endEarly } = Promise.withResolvers<Omit<Answer, 'id'>>();
     let [isAsked, unsent] = [false, ''];
     const warnings: string[] = [];
     const asking = async (agent: Agent): Promise<Omit<Answer, 'id'>> => {

@@ -23,7 +23,7 @@ export class CrossedPosts {
    * @throws the reason of the signal.
    */
   async next(agent: Agent, question: Question, signal: AbortSignal): Promise<void> {
-    for (let after = 0, more = false; ; ) {
+    for (let after = 0, more = false; ;) {
       if (!more) await pause(ASK_EVERY_MS, undefined, { signal });
       // Each page goes on from the last, so a backlog is read once.
       const page = await agent.findAddressed({ after, signal }).catch(() => undefined);

@@ -5,8 +5,7 @@ import type { Item } from './keeper.ts';
 
 /** What keeps a post from the agent's other readers: a report to the daemon while it is `ahead` of its copy, or that copy. */
 export type Claim =
-  | { readonly kind: 'ahead'; readonly post: AddressedPost }
-  | { readonly kind: 'copy'; readonly post: Surfaced };
+  { readonly kind: 'ahead'; readonly post: AddressedPost } | { readonly kind: 'copy'; readonly post: Surfaced };
 
 /**
  * - `unseen`: the model has not seen it, and the next answer shows it.

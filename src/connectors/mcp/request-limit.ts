@@ -38,7 +38,7 @@ export function limitedLines(refused: (bytes: number, id: RequestId | undefined)
   let [parts, bytes, outline]: [Buffer[], number, Outline] = [[], 0, new Outline()];
   return new Transform({
     transform(chunk: Buffer, _, done) {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const end = chunk.indexOf(NEWLINE, at) + 1;
         const part = chunk.subarray(at, end || chunk.length);
         parts.push(part);

@@ -66,7 +66,7 @@ const codex: Application = {
     const server = {
       command: COTAL,
       args: mcp,
-      env_vars: ['COTAL_HOME', 'COTAL_SESSION'],
+      env_vars: ['COTAL_HOME', 'COTAL_NODEJS', 'COTAL_SESSION'],
       required: true,
       startup_timeout_sec: 60,
       default_tools_approval_mode: 'approve',

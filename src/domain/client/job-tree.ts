@@ -1,5 +1,4 @@
 /** Puts the posts that the daemon has found together into trees of jobs. All ids are as the daemon shortens them. */
-import { groupedBy } from '../grouped.ts';
 import { readChildId } from '../wire/link.ts';
 import type { Message } from '../wire/message.ts';
 import type { DataOf } from '../wire/rail.ts';
@@ -74,9 +73,9 @@ export class JobTrees {
   of(id: string, now: number): TreeJob[] {
     const posts = [...this.#posts.values()].sort((a, b) => a.seq - b.seq);
     const jobs = posts.filter((post) => isJob(post) || (post.seq === this.#seq && !recipientOf(post.msg.channel)));
-    const children = groupedBy(jobs, parentKeyOf);
-    const replies = groupedBy(posts, ({ msg }) => msg.replyTo);
-    const uses = groupedBy(jobs, idKeyOf);
+    const children = Map.groupBy(jobs, parentKeyOf);
+    const replies = Map.groupBy(posts, ({ msg }) => msg.replyTo);
+    const uses = Map.groupBy(jobs, idKeyOf);
     // Forged links may form a circle.
     const shown = new Set<FoundPost>();
     const treesOf = (tops: readonly FoundPost[]): TreeJob[] =>

@@ -187,6 +187,12 @@ export const deliveryEvents = defineEvents({
     meaning:
       'An internal error, with its stack trace. The work is tried again, or the daemon releases the lease and exits.',
   },
+  'connection.fault': {
+    level: 'error',
+    line: '✗ {connection}: a message from the broker could not be handled: {stack}',
+    meaning:
+      'An internal error in a daemon, manager or client, with its stack trace. Later messages are still handled.',
+  },
   'daemon.refused': {
     level: 'error',
     line: '✗ delivery: {message}',

@@ -17,14 +17,7 @@ export type FrameErrorCode =
 
 /** Why a frame was not written to a socket (rule 9). */
 export type SendReason =
-  | 'no_provider'
-  | 'unbound'
-  | 'stale'
-  | 'not_open'
-  | 'not_ready'
-  | 'replaying'
-  | 'behind'
-  | 'window';
+  'no_provider' | 'unbound' | 'stale' | 'not_open' | 'not_ready' | 'replaying' | 'behind' | 'window';
 
 export type SendResult = { readonly delivered: true } | { readonly delivered: false; readonly reason: SendReason };
 

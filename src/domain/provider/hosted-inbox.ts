@@ -40,9 +40,7 @@ export interface Witness {
 
 /** `entrySeqs`: of the first posts, at least one. `unfit`: the first post can never be stored. */
 export type StoreAnswer =
-  | { kind: 'stored'; entrySeqs: readonly number[] }
-  | { kind: 'unfit'; why: string }
-  | Unanswered;
+  { kind: 'stored'; entrySeqs: readonly number[] } | { kind: 'unfit'; why: string } | Unanswered;
 export type LivingAnswer = Destination | { kind: 'nobody' } | Unanswered;
 export type ListAnswer = { kind: 'read'; entries: ReadonlyMap<string, FoundEntry> } | Unanswered;
 export type GoneAnswer = { kind: 'read'; entrySeqs: readonly number[] } | Unanswered;

@@ -43,10 +43,7 @@ export interface DeclaredAgent {
 }
 
 export type DeclarationFault =
-  | 'agent_not_found'
-  | 'agent_identity_mismatch'
-  | 'agent_location_conflict'
-  | 'agent_provider_conflict';
+  'agent_not_found' | 'agent_identity_mismatch' | 'agent_location_conflict' | 'agent_provider_conflict';
 
 /**
  * Why an identity cannot become ready on that provider of that node, or undefined if it can. An agent of the provider

@@ -107,8 +107,7 @@ export class UsageTable {
     const { channel, sender } = holding;
     const names = this.#by === undefined ? { channel, sender } : { [this.#by]: holding[this.#by] };
     const key = Object.values(names).join(' ');
-    const row = this.#rows.get(key) ?? { ...names, ...noUsage() };
-    this.#rows.set(key, row);
+    const row = this.#rows.getOrInsertComputed(key, () => ({ ...names, ...noUsage() }));
     addTo(row, holding);
     addTo(this.total, holding);
   }

@@ -85,8 +85,7 @@ export class PurgePlan {
     } else if (kind === 'body' || kind === 'parked' || kind === 'outcome') {
       (kind === 'body' ? this.bodies : this.parked).push(seq);
     } else {
-      const drop = this.#drops.get(key) ?? { member, channel, upTo: 0, entries: [], copies: [] };
-      this.#drops.set(key, drop);
+      const drop = this.#drops.getOrInsertComputed(key, () => ({ member, channel, upTo: 0, entries: [], copies: [] }));
       if (kind === 'copy') drop.copies.push(seq);
       else if (isSingle || this.#mixed.has(key)) drop.entries.push([seq, post]);
       else drop.upTo = seq;

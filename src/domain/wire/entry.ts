@@ -44,13 +44,7 @@ export interface Reference {
 
 /** Why a message in INBOX or DLV was not written by us. */
 export type ForeignKind =
-  | 'foreign-subject'
-  | 'foreign-member'
-  | 'no-writer'
-  | 'not-json'
-  | 'not-an-entry'
-  | 'not-a-copy'
-  | 'foreign-channel';
+  'foreign-subject' | 'foreign-member' | 'no-writer' | 'not-json' | 'not-an-entry' | 'not-a-copy' | 'foreign-channel';
 export type Foreign = { kind: 'foreign'; why: ForeignKind };
 /** `post`: the post's JSON, exactly as it was posted; empty if the entry has a `body`. */
 export type ReadEntry = { kind: 'entry'; member: Member; entry: Entry; post: Uint8Array; body?: Reference } | Foreign;

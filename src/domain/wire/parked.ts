@@ -90,12 +90,12 @@ export const totalOf = (groups: readonly { count: number }[]): number =>
 export const parkedHeaders = (member: Member, note: Note, incarnation: string): Record<string, string> => ({
   [WRITER_HEADER]: incarnation,
   [MEMBER_HEADER]: memberKey(member),
-  [NOTE_HEADER]: btoa(String.fromCharCode(...new TextEncoder().encode(JSON.stringify(note)))),
+  [NOTE_HEADER]: new TextEncoder().encode(JSON.stringify(note)).toBase64(),
 });
 
 function readNote(header: string): Note | undefined {
   if (!z.base64().safeParse(header).success) return undefined;
-  return shaped(noteSchema, readJson(Uint8Array.from(atob(header), (char) => char.charCodeAt(0))));
+  return shaped(noteSchema, readJson(Uint8Array.fromBase64(header)));
 }
 
 /** Undefined if the message is no parked post. */

@@ -91,7 +91,7 @@ export function* chunksOf(
 ): Generator<Buffer> {
   const file = openSync(path, 'r');
   try {
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const chunk = Buffer.alloc(Math.min(CHUNK_BYTES, to - at));
       const read = readSync(file, chunk, { position: at });
       if (read === 0) return;

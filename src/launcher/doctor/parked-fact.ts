@@ -24,7 +24,7 @@ export async function parkedFact(
   const unknown = (why: string) => ({ fact: fact(NAME, null, null, `unknown: ${why}`), total: 0 });
   try {
     const subjects: [string, number][] = [];
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const query = JSON.stringify({ subjects_filter: keptSubject(space, {}), offset: subjects.length });
       const reply = await connection.request(`$JS.API.STREAM.INFO.${streams(space).inbox}`, query, { timeout });
       const info = shaped(infoSchema, readJson(reply.data));

@@ -123,7 +123,7 @@ export async function shortfallFacts(of: {
   let paused: DataOf<'owed'>['paused'];
   let listeners: DataOf<'owed'>['listeners'];
   let beyondHops: DataOf<'owed'>['beyondHops'];
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const answer = await askRail({ broker, space, principal, op: 'owed', args: after === '' ? {} : { after } });
     if (answer.kind !== 'answered') {
       const why = answer.kind === 'silent' ? 'the delivery daemon does not answer' : whyNot(answer);

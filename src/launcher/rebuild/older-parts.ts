@@ -67,7 +67,7 @@ export async function checkCopies(store: Store, member: Member): Promise<{ hasLo
 
 async function entriesUpTo(store: Store, member: Member, upTo: number): Promise<PlannedEntry[]> {
   const found: PlannedEntry[] = [];
-  for (let after = 0; after < upTo; ) {
+  for (let after = 0; after < upTo;) {
     const { entries } = must(await store.entries.page({ member, after, limit: PAGE }), 'read');
     for (const { seq, storedAt, entry } of entries)
       if (seq <= upTo) found.push({ seq, storedAt, post: entry?.seq, channel: entry?.channel });

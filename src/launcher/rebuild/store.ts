@@ -141,7 +141,7 @@ export class Store {
   ): AsyncGenerator<StoredMessage> {
     const reader = new StreamStore(this.daemon, stream);
     let { messages: pending } = await this.state(stream);
-    for (let after = from; pending > 0; ) {
+    for (let after = from; pending > 0;) {
       const read = await reader.page({ filter, after, limit });
       if (endsAtDamage && 'damaged' in read) return;
       const page = must(read, 'read');

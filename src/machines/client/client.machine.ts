@@ -30,11 +30,7 @@ export type MembershipRequest = { type: 'join.requested' | 'leave.requested'; ch
 export const WORK_POOL = 'work-pool';
 type WorkReport = { type: 'work.began' } | { type: `xstate.${'done' | 'error'}.actor.${typeof WORK_POOL}` };
 export type ClientEvent =
-  | ConnectionReport
-  | MembershipRequest
-  | WorkReport
-  | EffectFailed
-  | { type: 'close.requested' };
+  ConnectionReport | MembershipRequest | WorkReport | EffectFailed | { type: 'close.requested' };
 
 export interface ClientContext {
   /** The channels that have an actor. */

@@ -61,8 +61,7 @@ export type CredentialEvent =
 
 /** What the credential machine reports to the system machine. */
 export type CredentialReport =
-  | { type: 'connection.replaced'; connection: number; connected: boolean; at: number }
-  | { type: 'credential.lapsed' };
+  { type: 'connection.replaced'; connection: number; connected: boolean; at: number } | { type: 'credential.lapsed' };
 
 export interface CredentialInput {
   /** Number of the first resident connection. */

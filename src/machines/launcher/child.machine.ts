@@ -49,14 +49,7 @@ export type ExplainFact = {
 };
 
 export type ChildEvent =
-  | LookFact
-  | SpawnFact
-  | ExitFact
-  | ProofFact
-  | ExplainFact
-  | StopOutcome
-  | TurnFact
-  | EffectFailed;
+  LookFact | SpawnFact | ExitFact | ProofFact | ExplainFact | StopOutcome | TurnFact | EffectFailed;
 
 /** What a child reports to `up`. */
 export type ChildReport =

@@ -29,9 +29,7 @@ export type FindFact =
   /** State of the record: there is none, its process is proved dead, or it cannot be read. */
   | { type: 'process.none'; record: 'absent' | 'dead' | 'unreadable' };
 export type SignalFact =
-  | { type: 'signal.sent' }
-  | { type: 'process.gone' }
-  | { type: 'signal.denied'; message: string };
+  { type: 'signal.sent' } | { type: 'process.gone' } | { type: 'signal.denied'; message: string };
 
 export type StopEvent =
   | ReserveFact

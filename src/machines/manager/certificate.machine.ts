@@ -12,9 +12,7 @@ import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from
 
 export type KeptFact = { type: 'certificate.kept'; fingerprint: string };
 export type HandshakeFact =
-  | { type: 'handshake.matched' }
-  | { type: 'handshake.differed' }
-  | { type: 'handshake.failed' };
+  { type: 'handshake.matched' } | { type: 'handshake.differed' } | { type: 'handshake.failed' };
 export type SignalFact = { type: 'broker.signalled' };
 
 export interface CertificateContext {

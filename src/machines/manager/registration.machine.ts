@@ -33,9 +33,7 @@ export type ObserveFact =
   | StoreTrouble;
 export type GateFact = { type: 'gate.written'; revision: number } | { type: 'gate.raced' } | StoreTrouble;
 export type CommitFact =
-  | { type: 'registration.committed'; processEpoch: number }
-  | { type: 'registration.raced' }
-  | StoreTrouble;
+  { type: 'registration.committed'; processEpoch: number } | { type: 'registration.raced' } | StoreTrouble;
 export type ForgetFact = { type: 'cursor.forgotten' } | StoreTrouble;
 
 /**

@@ -22,9 +22,7 @@ export type DueFact =
   | { type: 'credentials.fresh'; waitMs: number; fingerprint: string }
   | { type: 'store.unreadable'; reason: string };
 export type OwnFact =
-  | { type: 'renewal.ours' }
-  | { type: 'renewal.held'; by: string }
-  | { type: 'renewal.unanswered'; reason: string };
+  { type: 'renewal.ours' } | { type: 'renewal.held'; by: string } | { type: 'renewal.unanswered'; reason: string };
 export type SignFact =
   /** `fingerprint`: of the delivery credential; empty if it was not among them. */
   | { type: 'credentials.signed'; names: readonly string[]; fingerprint: string }

@@ -102,13 +102,7 @@ export type InventoryFact =
 export type RetryFact = { type: 'retry.planned'; waitMs: number };
 
 export type LinkEvent =
-  | SocketFact
-  | RegisterFact
-  | HeartbeatFact
-  | InventoryFact
-  | RetryFact
-  | EffectFailed
-  | { type: 'stop.requested' };
+  SocketFact | RegisterFact | HeartbeatFact | InventoryFact | RetryFact | EffectFailed | { type: 'stop.requested' };
 
 /**
  * The link's output. It ends only when it is stopped or has no valid token; every other failure leads to a retry.

@@ -16,10 +16,7 @@ import { type MembershipReport, membershipMachine } from './membership.machine.t
 export type PendingFact = { type: 'rows.pending'; keys: string[] } | { type: 'broker.silent' };
 
 export type RegistryEvent =
-  | PendingFact
-  | MembershipReport
-  | EffectFailed
-  | { type: 'membership.asked'; key: string; ask: Ask };
+  PendingFact | MembershipReport | EffectFailed | { type: 'membership.asked'; key: string; ask: Ask };
 
 export interface RegistryContext {
   /** Actors by row key: the child's id and how many requests it was sent. */

@@ -24,8 +24,6 @@ export interface ProviderAt {
   readonly provider: string;
 }
 
-const hex = (bytes: Uint8Array): string => [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join('');
-
-export const randomHex = (digits: number): string => hex(crypto.getRandomValues(new Uint8Array(digits / 2)));
+export const randomHex = (digits: number): string => crypto.getRandomValues(new Uint8Array(digits / 2)).toHex();
 
 export const randomId = (prefix: string): string => `${prefix}_${randomHex(24)}`;

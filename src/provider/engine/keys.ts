@@ -10,8 +10,7 @@ export const newToken = (kind: keyof typeof digits): string => `${kind}_${random
 export const isNodeToken = (text: string): boolean => /^nt_live_[0-9a-f]{48}$/.test(text);
 
 export async function hashToken(token: string): Promise<string> {
-  const digest = new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(token)));
-  return [...digest].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+  return new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(token))).toHex();
 }
 
 export type Caller =

@@ -202,9 +202,7 @@ async function dispatch(
       textIn(row, 'location_type') === 'via_node'
         ? JSON.stringify([textIn(row, 'location_node_id'), textIn(row, 'provider_name')])
         : '';
-    const routed = routes.get(route) ?? [];
-    routed.push(row);
-    routes.set(route, routed);
+    routes.getOrInsert(route, []).push(row);
   }
   await Promise.all(
     [...routes].map(async ([route, routed]) => {

@@ -42,8 +42,7 @@ export async function markStuck(engine: Engine, agents: readonly string[]): Prom
 }
 
 export type SkipOutcome =
-  | { readonly outcome: 'skipped'; readonly event: string }
-  | { readonly outcome: 'refused'; readonly why: string };
+  { readonly outcome: 'skipped'; readonly event: string } | { readonly outcome: 'refused'; readonly why: string };
 
 /**
  * Dead-letters an agent's deliveries from `seq` to `through`, moves its cursor there and records that, in one batch.

@@ -3,13 +3,7 @@ import type { CursorOf } from '../../domain/provider/cursor-ledger.ts';
 import type { Failure } from '../../machines/provider/provider-link.machine.ts';
 
 export type LinkState =
-  | 'Disconnected'
-  | 'TransportConnected'
-  | 'Registering'
-  | 'Ready'
-  | 'BackingOff'
-  | 'Refused'
-  | 'Stopped';
+  'Disconnected' | 'TransportConnected' | 'Registering' | 'Ready' | 'BackingOff' | 'Refused' | 'Stopped';
 
 export interface TimedFailure extends Failure {
   /** In milliseconds of wall-clock time, like all times in this file. */

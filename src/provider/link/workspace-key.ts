@@ -10,8 +10,7 @@ export const KEY_REFUSALS: readonly string[] = ['workspace_key_unknown', 'worksp
 
 /** `unknown`: the peer has given no definite answer. */
 export type KeyCheck =
-  | { readonly kind: 'same' | 'unknown' }
-  | { readonly kind: 'refused'; readonly code: string; readonly message: string };
+  { readonly kind: 'same' | 'unknown' } | { readonly kind: 'refused'; readonly code: string; readonly message: string };
 
 export async function checkWorkspaceKey(
   table: Pick<HttpTable, 'call'>,

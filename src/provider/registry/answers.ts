@@ -40,9 +40,7 @@ export async function takeAcks(node: NodeState, waiting: readonly WaitingAck[]):
   const bySender = new Map<string, WaitingAck[]>();
   for (const ack of waiting) {
     const sender = `${ack.attached.connection} ${ack.provider}`;
-    const same = bySender.get(sender) ?? [];
-    same.push(ack);
-    bySender.set(sender, same);
+    bySender.getOrInsert(sender, []).push(ack);
   }
   for (const same of bySender.values()) await takeFrom(node, same);
 }

@@ -9,8 +9,7 @@ export function sqliteObjectStore(database: DatabaseSync): ObjectStore {
   const prepared = new Map<string, StatementSync>();
   return {
     exec(text, ...params) {
-      const statement = prepared.get(text) ?? database.prepare(text);
-      prepared.set(text, statement);
+      const statement = prepared.getOrInsertComputed(text, () => database.prepare(text));
       return statement.all(...params) as readonly Row[];
     },
   };

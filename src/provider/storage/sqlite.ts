@@ -4,15 +4,15 @@
  */
 import { appendFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { assertParameters, type Row, type Statement, type Storage, storageError } from './port.ts';
 
 const MIGRATIONS = join(import.meta.dirname, '..', 'migrations');
 const KEPT_STATEMENTS = 500;
 
-/** A pragma, because Node.js ignores the option `timeout` before 22.16. */
-export const WAIT_FOR_LOCKS = 'PRAGMA busy_timeout = 5000';
+/** How long a statement waits for the lock of another process. */
+export const LOCK_WAIT_MS = 5_000;
 
 /** Opens a database file, or `:memory:`, and applies the missing migrations. */
 export function openSqlite(file: string, folder: string = MIGRATIONS): DatabaseSync {
@@ -21,25 +21,12 @@ export function openSqlite(file: string, folder: string = MIGRATIONS): DatabaseS
   return database;
 }
 
-/**
- * The SQLite of Node.js. It is not imported, because Node.js 20 has none and runs every command that needs no database.
- * @throws Plane3Error `storage.open` if there is none, naming the file that it was for.
- */
-export function sqliteFor(file: string): typeof import('node:sqlite') {
-  // Before 20.16 there is no getBuiltinModule either.
-  const sqlite = process.getBuiltinModule?.('node:sqlite');
-  if (sqlite !== undefined) return sqlite;
-  throw new Plane3Error('storage.open', { file, reason: `it needs Node.js 22.13 or later, not ${process.version}` });
-}
-
 /** @throws Plane3Error `storage.open` if the file cannot be opened or created, or is not a database. */
 function opened(file: string): DatabaseSync {
-  const { DatabaseSync } = sqliteFor(file);
   try {
     // It holds every message. SQLite gives the files beside it the same mode.
     if (file !== ':memory:' && !existsSync(file)) appendFileSync(file, '', { mode: 0o600 });
-    const database = new DatabaseSync(file, { enableForeignKeyConstraints: true });
-    database.exec(WAIT_FOR_LOCKS);
+    const database = new DatabaseSync(file, { enableForeignKeyConstraints: true, timeout: LOCK_WAIT_MS });
     database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;');
     return database;
   } catch (error) {

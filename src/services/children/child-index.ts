@@ -90,7 +90,7 @@ export class ChildIndex {
   async load({ kept, posts }: { kept: Kept; posts: Posts }): Promise<{ kind: 'read' } | Silent> {
     const frontier = await posts.frontier();
     if (frontier.kind === 'silent') return frontier;
-    for (let [after, more] = [0, true]; more; ) {
+    for (let [after, more] = [0, true]; more;) {
       const page = await kept.children({ after, limit: PAGE });
       if (page.kind === 'silent') return page;
       for (const { member, row } of page.items) {

@@ -97,9 +97,8 @@ export class KeptOutcomes {
   async list(parents: Iterable<ParentJob>): Promise<'listed' | 'unknown'> {
     let pages = 0;
     for (const parent of parents) {
-      const list = this.#lists.get(parent) ?? new PostList();
-      this.#lists.set(parent, list);
-      for (let more = true; more; ) {
+      const list = this.#lists.getOrInsertComputed(parent, () => new PostList());
+      for (let more = true; more;) {
         if (pages === PAGES_PER_REQUEST) return 'unknown';
         const { member, digest: job } = parent;
         const page = answered(await this.#kept.outcomes({ member, job, after: list.readTo, limit: PAGE }));

@@ -27,7 +27,7 @@ export async function withdrawOutcomes(
   isClosed: (entry: Entry) => boolean = () => false,
 ): Promise<boolean> {
   if (!children.has(member)) return true;
-  for (let range = { after: 0, limit: 1 }; ; ) {
+  for (let range = { after: 0, limit: 1 }; ;) {
     const page = await kept.outcomes({ member, ...range });
     if (page.kind === 'silent') return false;
     const posts = page.items.map(({ entry }) => entry);

@@ -41,8 +41,7 @@ class SharedReads<T> {
   }
 
   join(principal: string, read: () => Promise<T>): Promise<T> {
-    const next = this.#next.get(principal) ?? this.#readAfterRest(principal, read);
-    this.#next.set(principal, next);
+    const next = this.#next.getOrInsertComputed(principal, () => this.#readAfterRest(principal, read));
     return next;
   }
 

@@ -25,7 +25,7 @@ import { parseDriverError, unresolvedName, whyOf } from '../nats/connection/driv
 import { fitServer, greetingOf } from '../nats/connection/greeting.ts';
 import { readMaxAge } from '../nats/rows/rows.ts';
 import { admit, type SweepSource } from '../nats/system/sweep.ts';
-import type { Clock, SecretStore } from '../ports.ts';
+import type { Clock, Journal, SecretStore } from '../ports.ts';
 import { CredentialKeeper } from './credential-keeper.ts';
 
 export interface StartRequest {
@@ -43,6 +43,7 @@ export interface StartRequest {
   readonly store?: SecretStore;
   readonly numbers: Numbers;
   readonly clock: Clock;
+  readonly journal?: Journal;
 }
 
 /**
@@ -114,9 +115,10 @@ export class Start {
   }
 
   async findBroker(): Promise<void> {
-    const { space, server, tls, numbers, broker } = this.#asked;
+    const { space, server, tls, numbers, broker, journal } = this.#asked;
+    const own = { name: 'delivery', timeoutMs: numbers.dialTimeoutMs, journal };
     if (broker !== undefined) {
-      this.#broker = { ...broker, name: 'delivery', timeoutMs: numbers.dialTimeoutMs };
+      this.#broker = { ...broker, ...own };
       return;
     }
     const root = this.#root;
@@ -140,8 +142,7 @@ export class Start {
     const demanded = tls === undefined ? trust : { ...trust, ...tls };
     this.#broker = {
       url: record?.url ?? server ?? this.#localBroker(),
-      name: 'delivery',
-      timeoutMs: numbers.dialTimeoutMs,
+      ...own,
       ...(demanded === undefined ? {} : { tls: demanded.caFile === undefined ? {} : { caFile: demanded.caFile } }),
     };
   }

@@ -43,8 +43,7 @@ export async function unknownAmong(
     return read.kind === 'absent' || shaped(ledgerSchema, readJson(read.data))?.state === 'revoked';
   };
   const isUnknown = (claims: UserClaims): Promise<boolean> => {
-    const verdict = verdicts.get(claims.sub) ?? judge(claims);
-    verdicts.set(claims.sub, verdict);
+    const verdict = verdicts.getOrInsertComputed(claims.sub, () => judge(claims));
     return verdict;
   };
   const unknown: UserClaims[] = [];

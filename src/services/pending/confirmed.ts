@@ -119,7 +119,7 @@ async function countBeside<Count extends { after: InboxSeq; untouched?: Set<Inbo
   const above = [...new Set(confirmed)].filter((seq) => seq > counted.after);
   const found: Included[] = above.flatMap((at) => (counted.untouched?.has(at) ? { at } : []));
   const seqs = new Set(above.filter((at) => !counted.untouched?.has(at)));
-  for (let left = [...seqs].sort((a, b) => a - b); left.length > 0; ) {
+  for (let left = [...seqs].sort((a, b) => a - b); left.length > 0;) {
     const read = answered(await ports.entries.at({ member, seqs: left }));
     if (read.kind !== 'read') return [counted, found];
     found.push(...read.entries.filter(({ seq }) => seqs.has(seq)).map(placeOf));
@@ -177,7 +177,7 @@ export async function confirmedInStore(ports: OwedPorts, member: Member, after =
 /** The member's entries below a sequence, without their posts. */
 async function entriesBelow({ entries, window }: OwedPorts, member: Member, end: number, from = 0): Promise<Placed[]> {
   const below: Placed[] = [];
-  for (let after = from; after + 1 < end; ) {
+  for (let after = from; after + 1 < end;) {
     const page = answered(await entries.page({ member, after, limit: window }));
     for (const held of page.entries) if (held.seq < end) below.push(placeOf(held));
     if (!page.more) break;

@@ -4,7 +4,6 @@
  * processes remove entries too, and the feed has no parked posts, so the list also compares its counts with those in the store.
  */
 
-import { groupedBy } from '../../domain/grouped.ts';
 import { type Member, memberKey, memberOf } from '../../domain/names.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Entries, Pause } from '../ports.ts';
@@ -148,9 +147,9 @@ export class OpenPosts {
    */
   async #addPages(open: OpenSummaries, state: Place, member?: Member): Promise<number> {
     const { loader } = this.#ports.pending;
-    for (let after = open.readTo[state]; ; ) {
+    for (let after = open.readTo[state]; ;) {
       const page = await loader.messages({ state, ...(member && { member }) }, { after, limit: PAGE });
-      for (const [key, messages] of groupedBy(page.items, (each) => memberKey(each.member))) {
+      for (const [key, messages] of Map.groupBy(page.items, (each) => memberKey(each.member))) {
         if (!this.#isDirect(key)) {
           this.#passed.add(key);
           continue;

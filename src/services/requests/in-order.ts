@@ -8,8 +8,7 @@ export class InOrder {
   readonly #last = new Map<string, Map<string, Promise<unknown>>>();
 
   async run<T>(principal: string, channel: string, change: () => Promise<T>): Promise<T> {
-    const ofAll = this.#last.get(principal) ?? new Map<string, Promise<unknown>>();
-    this.#last.set(principal, ofAll);
+    const ofAll = this.#last.getOrInsert(principal, new Map<string, Promise<unknown>>());
     const earlier = ofAll.get(channel);
     const answer = earlier === undefined ? change() : earlier.then(change, change);
     ofAll.set(channel, answer);

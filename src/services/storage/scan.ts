@@ -38,7 +38,7 @@ export async function scanStore(
   ) => {
     const store = new StreamStore(broker, stream);
     let count = 0;
-    for (let { after } = range; after < range.upTo; ) {
+    for (let { after } = range; after < range.upTo;) {
       const limit = Math.min(PAGE, range.upTo - after);
       const page = await store.page({ filter: range.filter, after, limit });
       // Nobody can be given what the broker cannot read.

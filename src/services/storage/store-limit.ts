@@ -218,7 +218,7 @@ export class StoreLimit {
  */
 async function lastBefore(store: StreamStore, range: { after: number; upTo: number }, timeMs: number) {
   let last: LastAged | undefined;
-  for (let { after, upTo } = range; after < upTo; ) {
+  for (let { after, upTo } = range; after < upTo;) {
     const middle = Math.floor((after + upTo) / 2);
     const page = await store.page({ filter: '>', after: middle, limit: 1 });
     const [next] = 'damaged' in page ? [] : must(page, 'read').messages;

@@ -50,7 +50,7 @@ async function choose(of: Choice, excess: number): Promise<Cut> {
   const { store, live, subject, floor, end, history } = of;
   const cut: Cut = { subject, upTo: 0, later: [], posts: 0, bytes: 0 };
   let isBehindOwed = false;
-  for (let [after, left] = [0, excess]; left > 0 && after < end; ) {
+  for (let [after, left] = [0, excess]; left > 0 && after < end;) {
     const page = await store.page({ filter: subject, after, limit: Math.min(PAGE, left) });
     if (page.kind === 'silent' && page.damaged) break;
     const { messages, pending } = must(page, 'read');

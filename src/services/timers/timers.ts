@@ -100,7 +100,7 @@ export class Timers {
   > {
     const store = new StreamStore(this.#broker, streams(this.#space).timers);
     const timers: { name: TimerName; state: 'armed' | 'fired'; timer: Timer | undefined }[] = [];
-    for (let after = 0; ; ) {
+    for (let after = 0; ;) {
       const page = await store.page({ filter: timerSubjects(this.#space, '*'), after, limit: PAGE });
       if (page.kind !== 'read') return page;
       for (const { subject, data } of page.messages) {

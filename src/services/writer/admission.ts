@@ -58,8 +58,7 @@ export class Admission {
       this.#ports.counts.atMost(key) + admitted < quota ? undefined : this.#countsOf(key, entry.entry.seq);
     if (counted === undefined || counted.stored + admitted < quota) return void this.#admit(entry);
     if ((counted.bySender.get(sender) ?? 0) < allowanceOf(quota)) return void this.#admit(entry);
-    const excess = this.#excess.get(key) ?? { quota, ...largestOf(counted.bySender) };
-    this.#excess.set(key, excess);
+    const excess = this.#excess.getOrInsertComputed(key, () => ({ quota, ...largestOf(counted.bySender) }));
     return excess;
   }
 

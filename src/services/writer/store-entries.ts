@@ -66,7 +66,7 @@ export async function storeEntries(
 ): Promise<EachStored> {
   const all: EachStored = { kind: 'stored', known: [], refused: [] };
   const runs = [...runsOf(entries, batchSize)];
-  for (let done = 0; runs.length > 0; ) {
+  for (let done = 0; runs.length > 0;) {
     const shared = runs.findIndex((run) => run.length > 1);
     const next = runs.splice(0, shared < 0 ? runs.length : Math.max(1, shared)).flat();
     if (shared !== 0) {

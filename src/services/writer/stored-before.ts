@@ -48,7 +48,7 @@ export class StoredBefore {
       const post = probe.held[0]?.held.entry?.seq ?? frontier.seq;
       older = post <= floor || post > frontier.seq ? older + 1 : 0;
     }
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const page = await entries.pageOfAll({ after, limit: PAGE });
       if (page.kind === 'silent') return unlessDamaged(page);
       for (const { key, held } of page.held) this.#add(key, held, floor);
@@ -63,7 +63,7 @@ export class StoredBefore {
     { member, channel }: { member: Member; channel: string },
     floor: number,
   ): Promise<Read> {
-    for (let after: number | undefined = 0; after !== undefined; ) {
+    for (let after: number | undefined = 0; after !== undefined;) {
       const page = await entries.page({ member, channel, after, limit: PAGE });
       if (page.kind === 'silent') return unlessDamaged(page);
       for (const held of page.entries) this.#add(memberKey(member), held, floor);

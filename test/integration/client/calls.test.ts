@@ -1,5 +1,5 @@
 /** A call belongs to the client from its first line to the close: its content, its place, and its end. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../../src/client/client.ts';
 import { WINDOW } from '../../../src/client/posting/outbox.ts';

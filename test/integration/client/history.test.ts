@@ -1,5 +1,5 @@
 /** `agent.history()` with its filters and pages, on a real broker. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { textOf } from '../../../src/client/client.ts';
 import { coveredByAny, covers } from '../../../src/domain/names.ts';

@@ -48,7 +48,7 @@ it.each([
       expect(await bytesOf(listed), JSON.stringify(place)).toBeLessThanOrEqual(mostFor(await bytesOf(wide)));
     }
     const found = [];
-    for (let filters = { search: 'x' }; filters; ) {
+    for (let filters = { search: 'x' }; filters;) {
       const { items, next } = await listed.history(`${top}.>`, { ...filters, limit: 200 });
       found.unshift(...items.map(({ seq }) => seq));
       filters = next;

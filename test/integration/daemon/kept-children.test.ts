@@ -36,7 +36,7 @@ const cancel = (from, to, ...posts) =>
 
 async function found(agent, ...children) {
   const texts = [];
-  for (let page = { after: 0, more: true }; page.more; ) {
+  for (let page = { after: 0, more: true }; page.more;) {
     const ids = children.map(({ id }) => id);
     page = await agent.asked('readThreads', { channel: channelOf(agent), ids, pending: true, after: page.after });
     texts.push(...page.items.map(({ msg }) => msg.parts[0].text));

@@ -204,6 +204,8 @@ describe('metrics and health', () => {
     expect(now.get('plane3_machine_transitions_total{machine="fanout"}')).toBeGreaterThan(0);
     expect([...now.keys()].filter((name) => /alice|bob|team/.test(name))).toEqual([]);
     expect(now.get('process_cpu_seconds_total')).toBeDefined();
+    // These would need a timer that wakes an idle process.
+    expect([...now.keys()].filter((name) => name.includes('eventloop_utilization'))).toEqual([]);
     daemon.stop();
     await ended;
   });

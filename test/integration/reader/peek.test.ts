@@ -12,7 +12,7 @@ const fixture = fixtureOfEachTest();
 /** The first word of each pending post, page by page. */
 async function pagesOf(agent: Agent): Promise<string[][]> {
   const pages: string[][] = [];
-  for (let after = 0, more = true; more; ) {
+  for (let after = 0, more = true; more;) {
     const page = await agent.peek({ after });
     pages.push(page.items.map(({ msg }) => textOf(msg).split(' ')[0] ?? ''));
     ({ after, more } = page);

@@ -103,7 +103,7 @@ export function memoryPosts(wire: Wire): Posts {
 
     async range({ channel, after, upTo }, take) {
       const filter = chatOfChannel(space, channel);
-      for (let at = after; at < upTo; ) {
+      for (let at = after; at < upTo;) {
         const page = await wire.look('posts.range', () => chat.page({ filter, after: at, limit: PAGE }));
         if ('kind' in page) return page;
         const posts = page.kept.filter(({ seq }) => seq <= upTo).map(asPost);

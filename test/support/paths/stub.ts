@@ -7,8 +7,7 @@ import type { ActorLogic, AnyActorRef, AnyActorScope, AnyEventObject, Snapshot }
 
 type StubSnapshot = Snapshot<unknown>;
 export type StubCommand =
-  | { readonly type: 'stub.answer'; readonly output: unknown }
-  | { readonly type: 'stub.fail'; readonly error: unknown };
+  { readonly type: 'stub.answer'; readonly output: unknown } | { readonly type: 'stub.fail'; readonly error: unknown };
 
 /** The stubs that run now, by their id. */
 export interface Stubs {

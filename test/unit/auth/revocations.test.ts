@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   addKey,
@@ -23,7 +23,7 @@ const throughJwt = (state: Revocations): Revocations =>
 const retired = (state: Revocations, users: string[], signer: string): Revocations =>
   revoke(state, { users, signer, at: 1, issued: new Map(users.map((user) => [user, FOR_GOOD])) });
 
-it('a retired agent stays revoked when two versions of the account’s revocation list are merged', () => {
+it('a retired agent stays revoked when two versions of the account’s revocation list are merged', async () => {
   const step = fc.tuple(
     fc.constantFrom('add', 'add', 'retire', 'retire', 'key', 'drop', 'merge'),
     fc.nat(1),
@@ -54,7 +54,7 @@ it('a retired agent stays revoked when two versions of the account’s revocatio
         expect(all.signingKeys.includes(key) && all.revoked[user] === undefined).toBe(!isRetired);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 25 });
+  await fc.assert(property, { seed: 1, numRuns: 25 });
 });
 
 it('the revocation list does not grow without bound: removing a signing key also removes its revocations', () => {

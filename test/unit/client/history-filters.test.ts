@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readFilters } from '../../../src/domain/client/history-query.ts';
 import { searchFor } from '../../../src/domain/client/text-search.ts';
@@ -112,7 +112,7 @@ describe('the filters of the history', () => {
   });
 });
 
-it('the overlap of two patterns, and the widest of them, cover what both and what either covers', () => {
+it('the overlap of two patterns, and the widest of them, cover what both and what either covers', async () => {
   const segments = (...values) => fc.array(fc.constantFrom(...values), { minLength: 1, maxLength: 3 });
   const pattern = fc
     .tuple(segments('a', 'b', '*'), fc.boolean())
@@ -122,7 +122,7 @@ it('the overlap of two patterns, and the widest of them, cover what both and wha
     expect(has(overlapOf(one, other))).toBe(has(one) && has(other));
     expect(widest([one, other]).some(has)).toBe(has(one) || has(other));
   });
-  fc.assert(property, { numRuns: 2_000 });
+  await fc.assert(property, { numRuns: 2_000 });
 });
 
 it('yesterday and today may have a time of day, in this machine’s zone', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isExpired, nextLook } from '../../../src/domain/daemon/credential-life.ts';
 import { failed, isWanted, succeeded, unwanted } from '../../../src/domain/daemon/reload.ts';
@@ -6,9 +6,9 @@ import { failed, isWanted, succeeded, unwanted } from '../../../src/domain/daemo
 const HOUR = 3_600_000;
 
 describe('the schedule of credential checks', () => {
-  it('a credential becomes due for renewal between 75 % of its life and its expiry, however late each timer fires', () => {
+  it('a credential becomes due for renewal between 75 % of its life and its expiry, however late each timer fires', async () => {
     const lives = fc.integer({ min: 20, max: 30 * 24 * 3600 });
-    const late = fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true }));
+    const late = fc.iterator(fc.double({ min: 0, max: 1, noNaN: true }), { minLength: Number.POSITIVE_INFINITY });
     const property = fc.property(lives, late, fc.nat(), (lifeS, lateness, iat) => {
       const credential = { iat, exp: iat + lifeS };
       let now = iat * 1000;
@@ -19,7 +19,7 @@ describe('the schedule of credential checks', () => {
       }
       return false;
     });
-    fc.assert(property, { verbose: true });
+    await fc.assert(property, { verbose: true });
   });
 
   it('a credential is due for renewal at once when 75 % or more of its life has passed', () => {

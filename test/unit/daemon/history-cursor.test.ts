@@ -38,7 +38,7 @@ it('an agent that reads a pattern learns no sequence of a direct post to an earl
   const ports = { space: 'main', posts, maxPayload: () => 2_500 };
   for (const first of [{ after: 0 }, { before: 3_000 }, { after: 0, until: 1_000 }]) {
     const [shown, told] = [[], []];
-    for (let next = first; next !== undefined; ) {
+    for (let next = first; next !== undefined;) {
       const page = await readHistory(ports, scope, { channel: '>', ...next });
       shown.push(...page.items.map(({ seq }) => seq));
       told.push(page.readTo, page.next?.after, page.next?.before);
@@ -88,7 +88,7 @@ it('no post outside the asked time is shown on any page, although the broker’s
   expect((await ask({ channel: 'team', ...asked })).items.map(({ seq }) => seq)).toEqual([2, 3, 5, 8]);
   for (const limit of [1, 10]) {
     const seqs = [];
-    for (let query = asked; query; ) {
+    for (let query = asked; query;) {
       for await (const { items, next } of new HistoryPages('team', query).read(ask, limit, 1)) {
         seqs.push(...items.map(({ seq }) => seq));
         query = next;

@@ -1,5 +1,5 @@
 /** A search of the history finds what a full read would, and after the first one reads only that. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { HistoryIndex } from '../../../src/services/requests/history/history-index.ts';
 import { readThreads } from '../../../src/services/requests/history/thread.ts';
@@ -27,7 +27,7 @@ function historyOf(mostIndexed?: number) {
     async search(id: string, view = { floor: 0 }, after = 0) {
       const seqs = [];
       counts.read = 0;
-      for (let page = { after, more: true }; page.more; ) {
+      for (let page = { after, more: true }; page.more;) {
         page = await readThreads(
           { history, maxPayload },
           { ids: [id], after: page.after },

@@ -1,5 +1,5 @@
 /** The daemon's list of open posts agrees with the store, and stays within its memory. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { memberKey, memberOf } from '../../../src/domain/names.ts';
 import { systemPause } from '../../../src/services/local/processes/clock.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ageOf, fenceHolds } from '../../../src/domain/daemon/lease.ts';
 import { backstopLeft, unionWithin, windowLeft } from '../../../src/domain/daemon/outage.ts';
@@ -25,8 +25,8 @@ describe('process stalls during a broker outage', () => {
     fc.tuple(fc.nat(100), fc.nat(30)).map(([from, length]) => ({ from, to: from + length })),
     { maxLength: 8 },
   );
-  it('overlapping process stalls during a broker outage are counted once', () => {
-    fc.assert(
+  it('overlapping process stalls during a broker outage are counted once', async () => {
+    await fc.assert(
       fc.property(spans, fc.nat(60), fc.nat(60), (all, from, length) => {
         const to = from + length;
         let expected = 0;
@@ -35,8 +35,8 @@ describe('process stalls during a broker outage', () => {
       }),
     );
   });
-  it('the stall time counted for a broker outage never exceeds the outage', () => {
-    fc.assert(
+  it('the stall time counted for a broker outage never exceeds the outage', async () => {
+    await fc.assert(
       fc.property(
         spans,
         fc.nat(60),

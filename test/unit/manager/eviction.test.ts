@@ -1,6 +1,6 @@
 /** The cursor of an eviction: what it keeps, and what it says of a set that has changed. */
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   cursorSchema,
@@ -17,7 +17,7 @@ const names = fc.uniqueArray(
   { minLength: 1 },
 );
 
-it('an interrupted eviction resumes with exactly the holders that are not yet verified as disconnected', () => {
+it('an interrupted eviction resumes with exactly the holders that are not yet verified as disconnected', async () => {
   const property = fc.property(names, fc.array(names), (set, rounds) => {
     const holders = holderSet(set);
     let standing = resumeProgress({ ...freeze, holders }, link);
@@ -32,10 +32,10 @@ it('an interrupted eviction resumes with exactly the holders that are not yet ve
       expect(remainingOf(standing)).toEqual(holders.filter((name) => !gone.has(name)));
     }
   });
-  fc.assert(property, { verbose: true });
+  await fc.assert(property, { verbose: true });
 });
 
-it('a resumed eviction never skips an unverified holder, even if the list of holders has changed', () => {
+it('a resumed eviction never skips an unverified holder, even if the list of holders has changed', async () => {
   const property = fc.property(names, names, fc.nat(61), (before, after, many) => {
     const was = holderSet(before);
     const gone = was.slice(0, many);
@@ -44,7 +44,7 @@ it('a resumed eviction never skips an unverified holder, even if the list of hol
     const left = remainingOf(resumeProgress({ ...freeze, holders, cursor }, link));
     expect(holders.filter((name) => !gone.includes(name)).every((name) => left.includes(name))).toBe(true);
   });
-  fc.assert(property, { verbose: true });
+  await fc.assert(property, { verbose: true });
 });
 
 it('a resumed eviction does not recheck holders already verified as disconnected when a new holder is appended', () => {

@@ -1,5 +1,5 @@
 /** When standing credentials are signed again, and what a renewer does while that fails; with a clock that the test turns. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { createActor, fromPromise, SimulatedClock } from 'xstate';
 import { readNumbers } from '../../../src/domain/config.ts';
@@ -36,13 +36,13 @@ it('the manager checks credentials often enough to renew an expired one before t
   }
 });
 
-it('the manager checks a credential at least once in the last quarter of its life, even if its timers fire late', () => {
+it('the manager checks a credential at least once in the last quarter of its life, even if its timers fire late', async () => {
   const lives = fc.integer({ min: 20, max: DAY_S });
-  const late = fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true }));
+  const late = fc.iterator(fc.double({ min: 0, max: 1, noNaN: true }), { minLength: Number.POSITIVE_INFINITY });
   const property = fc.property(lives, late, fc.nat(2 ** 31), (lifeS, lateness, iat) => {
     const [from, end] = [(iat + lifeS * 0.75) * 1000, (iat + lifeS) * 1000];
     let now = iat * 1000;
-    for (let passes = 0; now < end; ) {
+    for (let passes = 0; now < end;) {
       if (now >= from) return true;
       const { due, waitMs } = duePlan(standing(iat, lifeS), now);
       passes = due.length > 0 ? passes + 1 : 0;
@@ -51,7 +51,7 @@ it('the manager checks a credential at least once in the last quarter of its lif
     }
     return false;
   });
-  fc.assert(property, { verbose: true });
+  await fc.assert(property, { verbose: true });
 });
 
 it('the pause between credential renewal attempts doubles, up to its limit or the next check', () => {

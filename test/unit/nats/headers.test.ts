@@ -1,5 +1,5 @@
 import { MsgImpl } from '@nats-io/nats-core/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { single } from '../../../src/services/nats/streams/direct-get.ts';
 import { headOf } from '../../../src/services/nats/streams/headers.ts';
@@ -16,8 +16,8 @@ const value = fc.oneof(
 );
 const headers = fc.array(fc.tuple(headerName, value), { size: 'medium' });
 
-it('our reader finds the same status and the same last value of each header as nats.js', () => {
-  fc.assert(
+it('our reader finds the same status and the same last value of each header as nats.js', async () => {
+  await fc.assert(
     fc.property(headers, statusLine, headerName, (sent, status, other) => {
       const message = messageWith(headWith(sent, status));
       const names = [other, ...sent.map(([name]) => name)];
@@ -29,9 +29,9 @@ it('our reader finds the same status and the same last value of each header as n
   );
 });
 
-it('a direct get gives exactly the subject, sequence and time that the broker has appended', () => {
+it('a direct get gives exactly the subject, sequence and time that the broker has appended', async () => {
   const subjects = fc.constantFrom('a', 'a\u00a0', 'a\v', 'a\r', 'a\rNats-Subject:b');
-  fc.assert(
+  await fc.assert(
     fc.property(headers, statusLine, subjects, (sent, status, subject) => {
       const appended = { 'Nats-Subject': subject, 'Nats-Sequence': '7', 'Nats-Time-Stamp': '1970-01-01T00:00:01Z' };
       const message = messageWith(headWith([...sent, ...Object.entries(appended)], status));

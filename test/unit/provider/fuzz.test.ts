@@ -1,5 +1,5 @@
 /** The decoders of the provider plane, given whatever: they answer, refuse by name, and take nothing malformed. FUZZ_RUNS inputs each. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { judgeArrival } from '../../../src/domain/provider/arrival.ts';
 import { clientFrames } from '../../../src/domain/provider/frames.ts';
@@ -88,12 +88,12 @@ const data = fc.oneof(
   { arbitrary: fc.string({ unit: 'binary', maxLength: 2 * FRAME_BYTES }), weight: 1 },
   { arbitrary: fc.uint8Array({ maxLength: 64 }), weight: 1 },
 );
-const always = <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void =>
-  fc.assert(fc.property(arbitrary, holds), { numRuns });
+const always = async <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): Promise<void> =>
+  await fc.assert(fc.property(arbitrary, holds), { numRuns });
 
-it('given random frames, the provider plane accepts only valid ones, and only node.register on an unregistered socket', () => {
+it('given random frames, the provider plane accepts only valid ones, and only node.register on an unregistered socket', async () => {
   let accepted = 0;
-  always(fc.tuple(data, fc.boolean()), ([text, bound]) => {
+  await always(fc.tuple(data, fc.boolean()), ([text, bound]) => {
     const arrival = judgeArrival({ data: text, bound, frameBytes: FRAME_BYTES });
     switch (arrival.outcome) {
       case 'accepted':
@@ -113,8 +113,8 @@ it('given random frames, the provider plane accepts only valid ones, and only no
   expect(accepted).toBeGreaterThan(0);
 });
 
-it('the provider plane’s client parses random frames without throwing, and gives a reason for each unreadable one', () => {
-  always(fc.tuple(data, fc.oneof(frame, strange)), ([text, value]) => {
+it('the provider plane’s client parses random frames without throwing, and gives a reason for each unreadable one', async () => {
+  await always(fc.tuple(data, fc.oneof(frame, strange)), ([text, value]) => {
     const heard = readServerFrame(text);
     if (heard.kind === 'unreadable') expect(heard.why).not.toBe('');
     if (heard.kind === 'deliver') expect(heard.deliver.seq).toBeGreaterThan(0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { arbitrate } from '../../../src/domain/provider/arbitration.ts';
 import { judgeCapabilities } from '../../../src/domain/provider/capabilities.ts';
@@ -28,8 +28,8 @@ describe('two connections to the provider plane claim the same provider name', (
     expect(contest(0, 'i1')).toEqual({ outcome: 'accepted', supersedes: 'c1' });
   });
 
-  it('the refused one is told to retry in 250 to 35,000 ms, even after a clock jump', () => {
-    fc.assert(
+  it('the refused one is told to retry in 250 to 35,000 ms, even after a clock jump', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: -1e12, max: 34_999 }), (age) => {
         const verdict = contest(age);
         return verdict.outcome === 'conflict' && verdict.retryAfterMs >= 250 && verdict.retryAfterMs <= 35_000;
@@ -120,8 +120,8 @@ describe('cursors', () => {
     expect(settled({ cursor: 3, lowestActive: undefined, highWater: 9 })).toEqual({ cursor: 9, skipped: 6 });
   });
 
-  it('an agent’s delivery position in the provider plane never moves back', () => {
-    fc.assert(
+  it('an agent’s delivery position in the provider plane never moves back', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(100),
         fc.option(fc.nat(100), { nil: undefined }),

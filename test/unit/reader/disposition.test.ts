@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { disposition, type MembershipState } from '../../../src/domain/reader/disposition.ts';
 import type { AclState, MemberRow } from '../../../src/domain/wire/rows.ts';
@@ -179,7 +179,7 @@ describe('the reader’s delivery check', () => {
     expect(disposition(what, acl, membership)).toEqual(expected);
   });
 
-  it('for random permissions and memberships, the reader never delivers a post that the agent is not entitled to', () => {
+  it('for random permissions and memberships, the reader never delivers a post that the agent is not entitled to', async () => {
     const acls = fc.oneof(
       fc.constant<AclState>({ kind: 'retired' }),
       fc.constant<AclState>({ kind: 'unknown', why: 'absent' }),
@@ -198,7 +198,7 @@ describe('the reader’s delivery check', () => {
         })
         .map((more) => member(more as Partial<MemberRow>)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(acls, memberships, fc.nat(3), fc.nat(30), (acl, membership, generation, seq) => {
         if (disposition(entry({ generation, seq }), acl, membership).kind !== 'release') return true;
         const covered =

@@ -3,7 +3,7 @@
  * arrive in the middle of every effect. Work begins only when the reader has announced it, as under its machines.
  * Every change of a member's phase is compared with `member.machine.ts`.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { type Member, memberKey, memberOf } from '../../../src/domain/names.ts';

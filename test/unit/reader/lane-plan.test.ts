@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planLane } from '../../../src/domain/reader/lane-plan.ts';
 
@@ -21,9 +21,9 @@ describe('lane recovery', () => {
     expect(planLane(entries, new Set([5]), { handedTo: 9, storedAt: 3, withheld: [['broken', 4]] })).toEqual(plan);
   });
 
-  it('a restarted lane sorts every entry of a random backlog into exactly one of confirmed, handed off and waiting', () => {
+  it('a restarted lane sorts every entry of a random backlog into exactly one of confirmed, handed off and waiting', async () => {
     const seqs = fc.uniqueArray(fc.integer({ min: 1, max: 60 })).map((all) => all.sort((a, b) => a - b));
-    fc.assert(
+    await fc.assert(
       fc.property(seqs, fc.uniqueArray(fc.integer({ min: 1, max: 60 })), fc.nat(60), (entries, copied, mark) => {
         const stored = entries.map((seq) => ({ seq, storedAt: seq }));
         const plan = planLane(stored, new Set(copied), { handedTo: mark, storedAt: mark });

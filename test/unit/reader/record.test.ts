@@ -1,5 +1,5 @@
 /** The lists in which the daemon finds the posts of members with long backlogs. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { systemClock, systemPause } from '../../../src/services/local/processes/clock.ts';
 import { ListCache } from '../../../src/services/pending/list-cache.ts';

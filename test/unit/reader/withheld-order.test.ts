@@ -1,5 +1,5 @@
 /** A member whose membership rows break and are mended at any time, which the reader hears of late or never. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { startReader } from '../../support/reader.ts';
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { inInterval, isOpen } from '../../../src/domain/registry/interval.ts';
 
@@ -13,15 +13,15 @@ describe('the membership interval', () => {
     expect(inInterval({ joinCursor: 10, leaveCursor: 20 }, seq)).toBe(inside);
   });
 
-  it('a membership interval is endless without a leave cursor, and empty when both cursors are equal', () => {
+  it('a membership interval is endless without a leave cursor, and empty when both cursors are equal', async () => {
     expect(inInterval({ joinCursor: 10 }, Number.MAX_SAFE_INTEGER)).toBe(true);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(), (cursor, seq) => !inInterval({ joinCursor: cursor, leaveCursor: cursor }, seq)),
     );
   });
 
-  it('the intervals before a leave and after the next join share no post and lose none', () => {
-    fc.assert(
+  it('the intervals before a leave and after the next join share no post and lose none', async () => {
+    await fc.assert(
       fc.property(fc.nat(1_000), fc.nat(1_000), fc.nat(1_000), (join, length, seq) => {
         const leave = join + length;
         const before = inInterval({ joinCursor: join, leaveCursor: leave }, seq);

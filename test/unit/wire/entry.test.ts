@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import {
@@ -38,9 +38,9 @@ describe('an entry', () => {
     expect(read.kind === 'entry' && text(read.post)).toBe(raw);
   });
 
-  it('an entry is decoded unchanged whatever its post says, even text that imitates the entry’s own JSON fields', () => {
+  it('an entry is decoded unchanged whatever its post says, even text that imitates the entry’s own JSON fields', async () => {
     const tail = ',"channel":"dev","seq":1,"reason":"live-mention","generation":0}';
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(fc.string({ unit: 'binary' }), fc.constant(tail)),
         fc.nat(),
@@ -117,8 +117,8 @@ describe('an entry', () => {
     expect(readEntry(space, at, lookup(header), data)).toEqual({ kind: 'foreign', why });
   });
 
-  it('reading an entry never throws, whatever its bytes', () => {
-    fc.assert(
+  it('reading an entry never throws, whatever its bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (data) =>
         ['entry', 'foreign'].includes(readEntry(space, subject, lookup(head), data).kind),
       ),

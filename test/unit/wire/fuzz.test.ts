@@ -2,7 +2,7 @@
  * Every decoder of what comes from outside answers, whatever it is given: it never throws, and what it takes for good is well
  * formed. FUZZ_RUNS inputs each (`npm run probe -- fuzz` for a million in all); the seed is printed by a failure.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isChannel, memberKey, readMember } from '../../../src/domain/names.ts';
 import { readCopy, readEnvelope } from '../../../src/domain/wire/copy.ts';
@@ -67,12 +67,12 @@ const header = fc.dictionary(
   fc.oneof(fc.string(), fc.constant('1')),
 );
 
-const always = <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void =>
-  fc.assert(fc.property(arbitrary, holds), { numRuns });
+const always = async <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): Promise<void> =>
+  await fc.assert(fc.property(arbitrary, holds), { numRuns });
 
 describe('parsers under random input', () => {
-  it('any bytes on any subject are read as a valid post, or rejected with a reason', () => {
-    always(fc.tuple(subject, body), ([on, data]) => {
+  it('any bytes on any subject are read as a valid post, or rejected with a reason', async () => {
+    await always(fc.tuple(subject, body), ([on, data]) => {
       const read = readPost('main', on, data);
       if (read.kind === 'poison') {
         expect(read.why).not.toBe('');
@@ -83,8 +83,8 @@ describe('parsers under random input', () => {
     });
   });
 
-  it('any bytes are read as an entry or copy of a valid member, or rejected with a reason', () => {
-    always(fc.tuple(subject, header, body), ([on, headers, data]) => {
+  it('any bytes are read as an entry or copy of a valid member, or rejected with a reason', async () => {
+    await always(fc.tuple(subject, header, body), ([on, headers, data]) => {
       const lookup = (name: string) => headers[name] ?? '';
       for (const read of [
         readEntry('main', on, lookup, data),
@@ -97,8 +97,8 @@ describe('parsers under random input', () => {
     });
   });
 
-  it('reading a row of any bytes never throws and never yields a grant with an empty pattern', () => {
-    always(body, (data) => {
+  it('reading a row of any bytes never throws and never yields a grant with an empty pattern', async () => {
+    await always(body, (data) => {
       const acl = readAcl(data);
       if (acl.kind === 'grant') expect(acl.allow.every((pattern) => pattern !== '')).toBe(true);
       for (const schema of [memberRowSchema, leaseRowSchema, laneMarkSchema, replySchema])
@@ -106,7 +106,7 @@ describe('parsers under random input', () => {
     });
   });
 
-  it('reading a rail request of any shape never throws', () => {
+  it('reading a rail request of any shape never throws', async () => {
     const asked = fc.record(
       {
         op: fc.oneof(fc.constantFrom(...Object.keys({ ...deliveryOps, ...adminOps })), fc.string()),
@@ -115,7 +115,7 @@ describe('parsers under random input', () => {
       },
       { requiredKeys: [] },
     );
-    always(
+    await always(
       fc.tuple(fc.constantFrom('delivery' as const, 'delivery-admin' as const), fc.oneof(asked, strange)),
       ([rail, request]) => {
         expect(readRequest(rail, 'local.bob', request).kind).toMatch(/./);
@@ -123,8 +123,8 @@ describe('parsers under random input', () => {
     );
   });
 
-  it('any membership row key is read as a valid channel and member, or rejected', () => {
-    always(
+  it('any membership row key is read as a valid channel and member, or rejected', async () => {
+    await always(
       fc.oneof(
         fc.string(),
         fc.constant(`ops/${memberKey(member)}`),

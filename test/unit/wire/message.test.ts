@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   duplicateKey,
@@ -92,9 +92,11 @@ describe('a post', () => {
     expect(read(bytes(post({ parts: [{ kind: 'data', data: JSON.parse(nested(50)) }] }))).kind).toBe('post');
   });
 
-  it('reading a post never throws, whatever its bytes', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), (data) => ['post', 'poison'].includes(read(data).kind)));
-    fc.assert(fc.property(fc.json(), (json) => ['post', 'poison'].includes(read(bytes(json)).kind)));
+  it('reading a post never throws, whatever its bytes', async () => {
+    await fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 300 }), (data) => ['post', 'poison'].includes(read(data).kind)),
+    );
+    await fc.assert(fc.property(fc.json(), (json) => ['post', 'poison'].includes(read(bytes(json)).kind)));
   });
 });
 
@@ -112,14 +114,14 @@ describe('a post from a client in another language', () => {
     expect(read(bytes(post({ ts })))).toMatchObject({ message: { ts: Date.UTC(2030, 0, 31, 12) + ms } });
   });
 
-  it('reading a post drops its null optional fields and nothing else, however its JSON is formatted', () => {
+  it('reading a post drops its null optional fields and nothing else, however its JSON is formatted', async () => {
     const nulls = { mentions: null, replyTo: null, contextId: null };
     const keepsTheRest = fc.property(fc.jsonValue(), fc.string(), fc.nat(2), (value, name, indent) => {
       const more = { [`"\\,}${name}`]: value, inner: nulls };
       const outcome = read(bytes(JSON.stringify({ ...nulls, ...post(more) }, undefined, indent)));
       expect(outcome.kind === 'post' && readJson(outcome.data)).toEqual(JSON.parse(JSON.stringify(post(more))));
     });
-    fc.assert(keepsTheRest, { seed: 1 });
+    await fc.assert(keepsTheRest, { seed: 1 });
   });
 
   it('reading a post keeps its bytes if there is nothing to normalize', () => {

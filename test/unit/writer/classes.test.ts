@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   type ChannelRow,
@@ -14,7 +14,7 @@ const step = fc.oneof(
   fc.record({ kind: fc.constant('lose'), posts: fc.nat(3) }),
 );
 
-it('a post stays durable or live as its channel was when it was posted, even if CHAT loses its newest posts', () => {
+it('a post stays durable or live as its channel was when it was posted, even if CHAT loses its newest posts', async () => {
   const keepsClasses = fc.property(fc.array(step, { size: 'medium' }), (steps) => {
     const rows: Record<'own' | 'defaults', ChannelRow> = { own: {}, defaults: {} };
     const posts: DeliveryClass[] = [];
@@ -27,7 +27,7 @@ it('a post stays durable or live as its channel was when it was posted, even if 
     }
     expect(posts.map((_, at) => classAt(rows.own, rows.defaults, at + 1))).toEqual(posts);
   });
-  fc.assert(keepsClasses, { seed: 1, numRuns: 300 });
+  await fc.assert(keepsClasses, { seed: 1, numRuns: 300 });
 });
 
 it.each([0, 1])(

@@ -1,5 +1,5 @@
 /** Whose posts a member at its quota still gets. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { buckets, chatSubject, keySubject, memberRowKey } from '../../../src/domain/wire/subjects.ts';
@@ -66,8 +66,8 @@ it('a sender that fills a quota loses its own posts, and each other sender gets 
   expect(journal.told('quota.reached')).toEqual([told, told]);
 });
 
-it('however posts fall into rounds and daemons, a member gets those that fit its quota or their sender’s allowance', () =>
-  fc.assert(
+it('however posts fall into rounds and daemons, a member gets those that fit its quota or their sender’s allowance', async () =>
+  await fc.assert(
     fc.asyncProperty(
       fc.integer({ min: 1, max: 6 }),
       fc.integer({ min: 1, max: 4 }),

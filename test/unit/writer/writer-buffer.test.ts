@@ -313,7 +313,7 @@ it('the writer reads large posts that were lost on their way a batch at a time, 
   await fanout.audit();
   await fanout.audit();
   expect(tally.get('posts.strayed')).toBeLessThan(count);
-  for (let done = 0; done <= count; ) {
+  for (let done = 0; done <= count;) {
     done += (await fanout.route()).posts;
     await fanout.storeRound();
     await fanout.settle();

@@ -57,8 +57,7 @@ const keepersByPath = new Map<string, Keepers>();
 export function processRecord(name: ProcessName): ProcessRecord {
   const path = recordPath(name);
   const mine = ownRecord(name);
-  const keepers = keepersByPath.get(path) ?? { all: new Set() };
-  keepersByPath.set(path, keepers);
+  const keepers = keepersByPath.getOrInsertComputed(path, () => ({ all: new Set() }));
   const record: ProcessRecord = {
     begin: () => {
       if (keepers.serving === undefined) recordStarting(name, mine);

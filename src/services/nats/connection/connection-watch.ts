@@ -21,8 +21,7 @@ const watches = new WeakMap<NatsConnection, ConnectionWatch>();
 
 /** Returns the connection's `ConnectionWatch`. The first call creates it, so it knows nothing of earlier events. */
 export function watchOf(connection: NatsConnection): ConnectionWatch {
-  const watch = watches.get(connection) ?? new ConnectionWatch(connection);
-  watches.set(connection, watch);
+  const watch = watches.getOrInsertComputed(connection, () => new ConnectionWatch(connection));
   return watch;
 }
 

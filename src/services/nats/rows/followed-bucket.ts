@@ -29,10 +29,7 @@ export function followBucket(
   let told = 0;
   let waiting: { readonly revision: number; pass(): void }[] = [];
   let alarm: NodeJS.Timeout | undefined;
-  let bind = () => {};
-  const bound = new Promise<void>((resolve) => {
-    bind = resolve;
-  });
+  const { promise: bound, resolve: bind } = Promise.withResolvers<void>();
   /** The keys that were reported, until they have been compared with those of the bucket. */
   let reported: Set<string> | undefined = new Set();
   let over: Silent | undefined;

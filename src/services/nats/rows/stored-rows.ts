@@ -31,8 +31,7 @@ const encoder = new TextEncoder();
 function onceEach<T>(parse: (message: StoredMessage) => T): (message: StoredMessage) => T {
   const parsed = new WeakMap<StoredMessage, T>();
   return (message) => {
-    const row = parsed.get(message) ?? parse(message);
-    parsed.set(message, row);
+    const row = parsed.getOrInsertComputed(message, () => parse(message));
     return row;
   };
 }

@@ -56,7 +56,7 @@ export function natsCopies({
   ): Promise<{ kind: 'read'; copies: HeldCopy[]; expected: number } | Silent> {
     const copies: HeldCopy[] = [];
     let expected = 0;
-    for (let after = seq; ; ) {
+    for (let after = seq; ;) {
       const page = await store.page({ filter: copiesOf(space, member), after, limit: PAGE });
       if (page.kind !== 'read' && page.damaged === true) break;
       if (page.kind !== 'read') return page;

@@ -120,7 +120,7 @@ export class HostedEntries implements HostedInbox {
   list({ member }: { member: Member }): Promise<ListAnswer> {
     return this.#line.use(async ({ inbox }): Promise<ListAnswer> => {
       const entries = new Map<string, FoundEntry>();
-      for (let after = 0; ; ) {
+      for (let after = 0; ;) {
         const page = await inbox.page({ filter: this.#filterOf(member), after, limit: PAGE });
         if (page.kind === 'silent') return page.damaged ? { kind: 'read', entries } : page;
         for (const { subject, header, data, seq: entrySeq } of page.messages) {

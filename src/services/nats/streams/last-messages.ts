@@ -25,7 +25,7 @@ export const isDamaged = (read: Single): boolean => read.kind === 'refused' && r
 
 /** Cuts a list of subjects into parts that each fit into one request, however long their senders have made them. */
 export function* inRequests(subjects: readonly string[], maxPayload: number): Generator<readonly string[], void> {
-  for (let at = 0; at < subjects.length; ) {
+  for (let at = 0; at < subjects.length;) {
     let part = subjects.slice(at, at + SUBJECTS_PER_REQUEST);
     while (part.length > 1 && Buffer.byteLength(JSON.stringify(part)) + QUERY_BYTES > maxPayload) {
       part = part.slice(0, Math.ceil(part.length / 2));

@@ -137,7 +137,7 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
 
     async between({ after, upTo, bytes = Number.POSITIVE_INFINITY }) {
       const posts: DeliveredPost[] = [];
-      for (let [at, left] = [after, bytes]; at < upTo && left > 0; ) {
+      for (let [at, left] = [after, bytes]; at < upTo && left > 0;) {
         const limit = Math.min(PAGE, upTo - at);
         const page = await store.page({ filter: '>', after: at, limit });
         if (page.kind !== 'read') return page;
@@ -157,7 +157,7 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
 
     async range({ channel, after, upTo }, take) {
       const filter = chatOfChannel(space, channel);
-      for (let at = after; at < upTo; ) {
+      for (let at = after; at < upTo;) {
         const page = await store.page({ filter, after: at, limit: Math.min(PAGE, upTo - at) });
         if (page.kind !== 'read') return page;
         const posts = page.messages.map(asPost).filter((post) => post.seq <= upTo);

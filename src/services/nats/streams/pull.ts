@@ -66,10 +66,7 @@ export function startPull(asked: PullRequest): Pull {
   /** Whether the request may wait at the broker. Otherwise its answers are already on their way. */
   let isWaiting = waitMs > 0;
   let isTaking = false;
-  let ended = (): void => {};
-  const end = new Promise<void>((resolve) => {
-    ended = resolve;
-  });
+  const { promise: end, resolve: ended } = Promise.withResolvers<void>();
   const beats = waitMs > HEARTBEAT_MS;
   // The broker refuses a heartbeat that is longer than half of the wait.
   const heartbeatMs = Math.min(HEARTBEAT_MS, Math.floor(waitMs / 2));

@@ -105,7 +105,7 @@ type StretchRead =
 async function readStretch(store: StreamStore, stretch: Stretch): Promise<StretchRead> {
   const { filter, from, below, later, wanted, bytes } = stretch;
   const messages: StoredMessage[] = [];
-  for (let [after, unread] = [from - 1, stretch.expected]; ; ) {
+  for (let [after, unread] = [from - 1, stretch.expected]; ;) {
     // A message beyond the stretch proves that it has ended.
     const limit = Math.min(unread + 1, below - 1 - after);
     const page = await store.page({ filter, after, limit, bytes: 2 * bytes });

@@ -31,8 +31,7 @@ export async function readSubscribers(observing: ObserverConnection): Promise<Su
   const found = new Map<string, Set<string>>();
   for (const { user, subjects } of result.connections) {
     if (user === undefined) continue;
-    const known = found.get(user) ?? new Set<string>();
-    found.set(user, known);
+    const known = found.getOrInsert(user, new Set<string>());
     for (const subject of subjects) known.add(subject);
   }
   return { kind: 'read', subscribers: [...found].map(([user, subjects]) => ({ user, subjects: [...subjects] })) };

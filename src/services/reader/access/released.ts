@@ -28,8 +28,7 @@ const encoded = new WeakMap<Entry, Uint8Array>();
 
 export function toCopy({ seq, entry, post, isRetried }: ReleasedEntry): { copy: CopyToStore; held: HeldCopy } {
   const { channel, generation } = entry;
-  const data = encoded.get(entry) ?? encodeCopy(post, entry);
-  encoded.set(entry, data);
+  const data = encoded.getOrInsertComputed(entry, () => encodeCopy(post, entry));
   return {
     copy: { entrySeq: seq, channel, data, ...(isRetried && { isRetried }) },
     held: { seq: 0, channel, generation, post: entry.seq, entrySeq: seq, bytes: data.length },

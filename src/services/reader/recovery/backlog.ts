@@ -59,7 +59,7 @@ export async function readBacklog(
   const [first = 0] = state.upcoming.seqs;
   if (first > upTo && held.damaged !== true && (await hasCompleteList(ports.entries, state)))
     return { ...found, scannedTo: first - 1, more: true, isListProven: true };
-  for (let scannedTo = 0; ; ) {
+  for (let scannedTo = 0; ;) {
     const limit = scannedTo < upTo ? ports.window : 1;
     const page = await ports.entries.page({ member, after: scannedTo, limit });
     if (page.kind === 'silent') return undefined;

@@ -52,7 +52,7 @@ export class PurgedEntries {
       owed.add(key, -removed);
       tally.add('entries.purged', '', removed);
     };
-    for (let left = [...this.#entries.keys()].sort((a, b) => a - b); left.length > 0; ) {
+    for (let left = [...this.#entries.keys()].sort((a, b) => a - b); left.length > 0;) {
       const read = await entries.at({ member, seqs: left });
       if (read.kind === 'silent') return false;
       if (read.kind === 'given-anew') break;

@@ -1,6 +1,5 @@
 /** Looks up what has become of child jobs among the posts of their recipients. */
 import { nameOf } from '../../../domain/client/thread.ts';
-import { groupedBy } from '../../../domain/grouped.ts';
 import { type Member, principalOf } from '../../../domain/names.ts';
 import type { PostState } from '../../../domain/wire/ops/jobs.ts';
 import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
@@ -16,7 +15,7 @@ export async function childStates(
   children: readonly Child[],
 ): Promise<Map<Child, PostState['state']>> {
   const found = new Map<Child, PostState['state']>();
-  for (const [to, all] of groupedBy(children, (child) => child.to)) {
+  for (const [to, all] of Map.groupBy(children, (child) => child.to)) {
     if (to === undefined) continue;
     const sender = await lifecycleOf(ports, principalOf(asker));
     while (all.length > 0) {

@@ -4,7 +4,6 @@
  */
 
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
-import { groupedBy } from '../../../domain/grouped.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import type { PostState } from '../../../domain/wire/ops/jobs.ts';
 import { totalOf } from '../../../domain/wire/parked.ts';
@@ -47,7 +46,7 @@ export async function listRequests(
   if (inventory.kind === 'too-many') throw new Plane3Error('job.too-many', {});
 
   const jobs = inventory.shelves.flatMap((shelf) => jobsOn(ports, shelf));
-  const byParent = groupedBy(jobs, parentNameOf);
+  const byParent = Map.groupBy(jobs, parentNameOf);
   const tops = (to ? jobs.filter(({ key }) => key === memberKey(to)) : (byParent.get(undefined) ?? [])).sort(
     oldestFirst,
   );
@@ -133,7 +132,7 @@ async function statesOf(ports: RequestPorts, jobs: readonly OpenJob[]): Promise<
   const states = new Map<OpenJob, PostState>(
     parked.map((job) => [job, { state: 'parked', exitCode: job.post.note?.exitCode }]),
   );
-  const reads = [...groupedBy(pending, ({ key }) => key)].map(async ([key, own]) => {
+  const reads = [...Map.groupBy(pending, ({ key }) => key)].map(async ([key, own]) => {
     const member = memberOf(key);
     const principal = principalOf(member);
     const summaries = own.map(({ post }) => post).sort((a, b) => a.at - b.at);

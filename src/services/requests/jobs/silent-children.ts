@@ -3,7 +3,6 @@
  * job's next run posts them again. Each function here is safe to repeat.
  */
 import { nameOf } from '../../../domain/client/thread.ts';
-import { groupedBy } from '../../../domain/grouped.ts';
 import type { Member } from '../../../domain/names.ts';
 import { type ChildId, childId, readChildId } from '../../../domain/wire/link.ts';
 import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
@@ -33,7 +32,7 @@ async function replace(
   parent: ParentJob,
   silent: readonly ChildId[],
 ): Promise<void> {
-  for (const ids = silent.map(nextId); ids.length > 0; ) {
+  for (const ids = silent.map(nextId); ids.length > 0;) {
     const part = ids.splice(0, NAMED_MAX);
     const stored = await entries.storeEach({ entries: part.map((id) => childRow(parent, { id })) });
     if (stored.kind !== 'stored') throw unstored(stored);
@@ -100,6 +99,6 @@ export async function silentChildren(
       to === undefined || notice === undefined || reply !== undefined ? [] : { stem, number, to: nameOf(to) },
     );
   await replace(ports, parent, [...silent.filter(({ to }) => anew.includes(to)), ...confirmed]);
-  const agents = [...groupedBy(silent, ({ to }) => to)].map(([to, { length }]) => ({ to, count: length }));
+  const agents = [...Map.groupBy(silent, ({ to }) => to)].map(([to, { length }]) => ({ to, count: length }));
   return { agents: agents.slice(0, NAMED_MAX) };
 }

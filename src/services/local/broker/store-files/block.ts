@@ -29,7 +29,7 @@ export function readBlock(block: Block): BlockContent {
   const bad = new BadRecords(block);
   const whole: Buffer[] = [];
   let isDamaged = false;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     let record = wholeRecord(block, at);
     if (record === undefined) {
       record = bad.withMendedLength(at);
