@@ -108,7 +108,7 @@ it('a healthy site fires no alert; a job without a worker fires one, and every q
     // Only a stalled worker gives it a value, as in cli/stalled.
     if (expr.includes('plane3_stalled_worker_seconds')) continue;
     // The next test parks a post.
-    if (expr.includes('plane3_agent_parked_posts')) continue;
+    if (/plane3_agent_(parked_posts|waiting_jobs)/.test(expr)) continue;
     await until(async () => (await query(expr.replace('$__rate_interval', '1m'))).length > 0, expr, WAIT_MS);
   }
   expect(await query('plane3_store_capacity_bytes')).toMatchObject([{ value: { 1: String(100 * 2 ** 20) } }]);

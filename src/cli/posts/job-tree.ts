@@ -22,6 +22,7 @@ import type { Call } from '../shared/frame.ts';
 import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
 import { plural } from '../shared/table.ts';
+import { answerText } from './job-answer.ts';
 
 type Daemon = Opened & { space: string };
 
@@ -129,7 +130,7 @@ function foldedText(out: Output, jobs: readonly TreeJob[]): string {
 }
 
 /** With `--json`, each job is a line of its own, after that of its parent. */
-export function printTree(out: Output, top: TreeJob): void {
+export function printTree({ out, shared }: Call, top: TreeJob): void {
   // Below a job that has ended, a child that is no longer pending may have been removed as an orphan.
   const confirmed = new Set(bottomUp([top]).filter(isOpen).flatMap(confirmedChildren));
   const print = (job: TreeJob, place: { depth: number; parent?: string }, branch: string, indent: string): void => {
@@ -142,7 +143,10 @@ export function printTree(out: Output, top: TreeJob): void {
     const finished = out.json ? [] : children.filter(isFinished);
     const isFolded = finished.length >= FOLDED_FROM;
     const shown = isFolded ? children.filter((child) => !isFinished(child)) : children;
+    // A child that a worker has taken is not for a person to answer.
+    const isTaken = children.some(({ id, state }) => id === job.waitsFor?.id && ['running', 'waiting'].includes(state));
     const summaries = [
+      !isTaken && !job.orphan && answerText(job, shared),
       job.unkept && `! ${unkeptText(job.unkept)}`,
       job.leftOut && `${plural(job.leftOut, 'earlier job')} left out: no longer in the history`,
       isFolded && foldedText(out, finished),

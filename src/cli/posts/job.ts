@@ -14,6 +14,7 @@ import type { ExitCode } from '../shared/failure.ts';
 import { integerIn, names, nonEmpty, unlessAddress } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
+import { answerText } from './job-answer.ts';
 import { LISTED_DEFAULT, listRequests } from './job-list.ts';
 import {
   isPostNumber,
@@ -39,8 +40,9 @@ interface Options {
 type Shown = Job & Partial<Cancelled>;
 
 const STATES = `
-A job is queued, running, parked, answered, done (without a reply), or gone. The
-exit code is 1 if that is unknown, or if --cancel finds nothing to take back.
+A job is queued, running, waiting (for the answer to a question of its own),
+parked, answered, done (without a reply), or gone. The exit code is 1 if that is
+unknown, or if --cancel finds nothing to take back.
 After a cancel, a run ends within seconds, as do those of its child jobs, and a
 waiting "cotal ask" exits 69. Without --to, all jobs with this id are shown with
 their child jobs; the exit code is 1 too if there is none, or none to retry.`;
@@ -68,7 +70,7 @@ export const define: Define = (command, frame) => {
       agentNamed,
     )
     .option('--as <name>', 'the agent that sent it (default: any of this workspace)')
-    .option('--cancel', 'take it back, if it is queued, running or parked')
+    .option('--cancel', 'take it back, if it is queued, running, waiting or parked')
     .addOption(new Option('--retry', 'retry its parked jobs, from the bottom up').conflicts('cancel'))
     .option(
       '--anew <names>',
@@ -149,7 +151,7 @@ async function showNumbered(call: Call, id: string, options: Options): Promise<b
 async function show(call: Call, id: string, trees: readonly TreeJob[], options: Options): Promise<void> {
   const seq = numberIn(id);
   if (seq === undefined || !isPostNumber(id)) {
-    for (const tree of trees) printTree(call.out, tree);
+    for (const tree of trees) printTree(call, tree);
     pointToMembers(call, trees);
     return;
   }
@@ -247,9 +249,10 @@ async function asSender(call: Call, id: string, options: Options & { to: string 
   return isWell ? 0 : 1;
 }
 
-function print({ out }: Call, from: string | null, job: Shown, cancel?: true): void {
+function print({ out, shared }: Call, from: string | null, job: Shown, cancel?: true): void {
   const what = `${idText(job.id)}${from === null ? '' : ` of ${from}`} to ${job.to}`;
   out.answer({ from, ...(cancel && { cancelled: false }), ...job }, `${what}: ${jobTextWithNote(job, Date.now())}`);
+  if (job.waitsFor) out.text(`  ${answerText(job, shared)}`);
   if (cancel && job.why !== 'cancelled') {
     out.remark(job.cancelled ? '! it was taken back, but had a reply or a notice already' : '! nothing was cancelled');
   }

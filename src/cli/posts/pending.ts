@@ -103,8 +103,8 @@ function backlogText({ channels, omitted, lastSeq, sender }: DataOf<'backlogOf'>
   return [...lines, `the newest post of the space is #${lastSeq}`].map((line) => `  ${line.trimEnd()}`).join('\n');
 }
 
-const hasAny = ({ pending, givenUp, parked, shortfall }: Owed): boolean =>
-  pending + givenUp + (parked ?? 0) > 0 || shortfall !== undefined;
+const hasAny = ({ pending, givenUp, parked = 0, waitingJobs = 0, shortfall }: Owed): boolean =>
+  pending + givenUp + parked + waitingJobs > 0 || shortfall !== undefined;
 
 type Read = { kind: 'read'; members: Owed[] } | { kind: 'unknown'; reason: string };
 
@@ -145,6 +145,7 @@ function textOf({
   listening,
   unwakeable,
   vanishedMs,
+  waitingJobs,
 }: Omit<Owed, 'member'>): string {
   const waiting = pending <= handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
@@ -154,5 +155,6 @@ function textOf({
     pending === 0 && !readers && !listening
       ? ''
       : `; ${attendanceText({ readers, running, listening, unwakeable }, pending)}${vanishedText({ readers, listening, vanishedMs })}`;
-  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${who}${short}`;
+  const jobs = waitingJobs ? `; ${plural(waitingJobs, 'job')} waiting for an answer` : '';
+  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${who}${short}${jobs}`;
 }

@@ -30,7 +30,7 @@ export const lookBriefly = (agent: Agent, { to, id }: Asked): Promise<Job | unde
  */
 export async function afterTimeout(call: Call, agent: Agent, asked: Asked, timeout: Error): Promise<Message> {
   const job = await lookBriefly(agent, asked);
-  if (job === undefined || ['queued', 'running', 'unknown'].includes(job.state)) {
+  if (job === undefined || ['queued', 'running', 'waiting', 'unknown'].includes(job.state)) {
     printWaysOn(call, asked, job);
     throw timeout;
   }

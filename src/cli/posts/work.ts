@@ -203,6 +203,8 @@ function lineOf({ outcome, channel, seq, from, attempt, reason, replySeq, waitMs
       return `• ${post}: not now; ${again}`;
     case 'parked':
       return `✗ ${post} is parked: ${reason}; see "cotal parked"`;
+    case 'suspended':
+      return `• ${post} is suspended: ${reason}; see "cotal job"`;
     case 'withdrawn':
       return `• ${post} is no longer pending`;
     case 'returned':

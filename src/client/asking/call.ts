@@ -94,6 +94,8 @@ export interface Call {
   readonly named: boolean;
   /** The question's sequence, if the caller knows that it was posted before. It may have been trimmed from the history since. */
   readonly askedSeq?: number | undefined;
+  /** The call does not wait for a reply that has not come yet. */
+  readonly looksOnce?: boolean | undefined;
   /** Sets the question's mark `addendum`; see `DirectMark`. */
   readonly addendum?: true | undefined;
   readonly options: AskOptions;

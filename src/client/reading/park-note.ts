@@ -17,6 +17,8 @@ export interface ParkDetails {
   readonly stderr?: string | undefined;
   /** @internal */
   readonly silentChildren?: readonly SilentChild[] | undefined;
+  /** @internal */
+  readonly waitsFor?: SilentChild | undefined;
 }
 
 const givenSchema = noteSchema.extend({ reason: z.string(), stderr: z.string().optional() });
@@ -28,12 +30,13 @@ const givenSchema = noteSchema.extend({ reason: z.string(), stderr: z.string().o
 export function noteOf(why: string | Error, details: ParkDetails = {}): Note {
   const { data, error } = givenSchema.safeParse({ ...plainCopy(details), reason: isError(why) ? reasonOf(why) : why });
   if (data === undefined) throw new Plane3Error('park.note', { reason: firstIssue(error) });
-  const { reason, exitCode, stderr, silentChildren = [] } = data;
+  const { reason, exitCode, stderr, silentChildren = [], waitsFor } = data;
   return {
     reason: reason.slice(0, REASON_CHARS),
     exitCode,
     stderr: stderr?.slice(-STDERR_CHARS) || undefined,
     ...(silentChildren.length > 0 && { silentChildren }),
+    ...(waitsFor && { waitsFor }),
   };
 }
 

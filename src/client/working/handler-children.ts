@@ -1,5 +1,6 @@
 /** Provides `job.ask` for one call of a handler. It sets nothing up until the handler first calls `job.ask`. */
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { SILENT_CHILDREN_MAX, type SilentChild } from '../../domain/wire/parked.ts';
@@ -8,6 +9,7 @@ import type { Assembly } from '../assembly.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import { unwrap } from '../reading/thrown.ts';
 import { type ChildOptions, type ChildRequest, Children, isHopeless, silentChildOf } from './children.ts';
+import { decisiveOf, type Interrupt, type Interruption } from './interruption.ts';
 import { parentOf } from './parent.ts';
 
 export class HandlerChildren {
@@ -18,21 +20,49 @@ export class HandlerChildren {
   #asking: { readonly children: Children; readonly over: AbortController } | undefined;
   /** The errors of `ask` that would recur in every run, such as that of a parked child or of a child without output. */
   readonly #errors = new Set<unknown>();
+  readonly #interrupt: Interrupt;
+  readonly #interruptions: Interruption[] = [];
+  /** For each call with `suspend` that is still sending its question, a promise that resolves when it is done with that. */
+  readonly #sending = new Set<Promise<void>>();
   #isOver = false;
 
   /** @param signal The abort signal that the handler is given. */
-  constructor(client: Assembly, post: Surfaced, signal: AbortSignal) {
+  constructor(client: Assembly, post: Surfaced, signal: AbortSignal, interrupt: Interrupt) {
+    this.#interrupt = interrupt;
     this.#client = client;
     this.#post = post;
     this.#signal = signal;
   }
 
   readonly ask = (request: ChildRequest, options?: ChildOptions): Promise<Message> => {
-    const asking = this.#children().ask(request, options);
+    const sent = Promise.withResolvers<void>();
+    const interrupt: Interrupt = (interruption) => {
+      sent.resolve();
+      if (this.#interruptions.push(interruption) === 1) void this.#interruptWhenSent();
+    };
+    const asking = this.#children().ask(request, options, { interrupt });
+    if (options?.suspend) {
+      this.#sending.add(sent.promise);
+      asking.then(
+        () => sent.resolve(),
+        () => sent.resolve(),
+      );
+    }
     // Catching also prevents an unhandled rejection, which would end the process, if the handler does not await the question.
     asking.catch((error: unknown) => (isHopeless(error) || silentChildOf(error)) && this.#errors.add(error));
     return asking;
   };
+
+  /** Ends the run once all calls with `suspend` have sent their questions, so that several people are asked at once. */
+  async #interruptWhenSent(): Promise<void> {
+    while (this.#sending.size > 0) {
+      const sending = [...this.#sending];
+      this.#sending.clear();
+      await Promise.all(sending);
+      await nextTurn();
+    }
+    this.#interrupt(decisiveOf(this.#interruptions) as Interruption);
+  }
 
   /**
    * Whether the handler threw an error of `ask`, wrapped or not, that no retry can fix. The handler's job is then parked at once.

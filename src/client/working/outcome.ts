@@ -5,10 +5,10 @@ import type { Surfaced } from '../reading/receiver.ts';
 export interface WorkOutcome {
   /**
    * What happened. After `failed` (the run failed) and `deferred` (it asked to be run later), the worker keeps the post
-   * and runs it again. The other outcomes end its work on the post: it was `confirmed`, `parked`, `withdrawn` from the
-   * worker, as by a cancel, or `returned` to the broker for another reader.
+   * and runs it again. The other outcomes end its work on the post: it was `confirmed`, `parked`, `suspended` until a
+   * child has an outcome, `withdrawn` from the worker, as by a cancel, or `returned` to the broker for another reader.
    */
-  readonly outcome: 'confirmed' | 'failed' | 'deferred' | 'parked' | 'withdrawn' | 'returned';
+  readonly outcome: 'confirmed' | 'failed' | 'deferred' | 'parked' | 'suspended' | 'withdrawn' | 'returned';
   readonly channel: string;
   readonly seq: number | null;
   readonly id: string;

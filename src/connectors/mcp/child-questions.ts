@@ -29,6 +29,6 @@ export class ChildQuestions {
   }
 
   ask(agent: Agent, request: ChildRequest, options: ChildOptions): Promise<Message> {
-    return agent.childrenOf(this.#parent).ask(request, options, childMentionsIn(request.text ?? ''));
+    return agent.childrenOf(this.#parent).ask(request, options, { foundMentions: childMentionsIn(request.text ?? '') });
   }
 }

@@ -49,5 +49,5 @@ export class CrossedPosts {
 
 async function hasOutcome(agent: Agent, { id, of, isDirect }: Question, signal: AbortSignal): Promise<boolean> {
   const job = isDirect ? await agent.job({ to: of, id }, { signal }).catch(() => undefined) : undefined;
-  return job !== undefined && !['queued', 'running', 'unknown'].includes(job.state);
+  return job !== undefined && !['queued', 'running', 'waiting', 'unknown'].includes(job.state);
 }

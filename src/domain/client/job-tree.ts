@@ -61,7 +61,7 @@ export class JobTrees {
    * What the record says counts more, and a post that is being parked or retried counts as pending.
    */
   add({ record, history }: { record: readonly FoundPost[]; history: readonly FoundPost[] }): void {
-    const isParked = (post: FoundPost): boolean => post.record.state === 'parked';
+    const isParked = ({ record }: FoundPost): boolean => record.state === 'parked' || record.waitsFor !== undefined;
     const inOrder = [...history, ...record.filter(isParked), ...record.filter((post) => !isParked(post))];
     for (const post of inOrder) this.#posts.set(keyOf(post), post);
   }
@@ -136,9 +136,9 @@ export function confirmedChildren({ children }: TreeJob): TreeJob[] {
   return [...latest.values()].filter(({ why, wasParked }) => why === 'no-notice' && !wasParked);
 }
 
-/** Whether the job is pending or parked. */
+/** Whether the job is pending, waiting or parked. */
 export const isOpen = ({ state, why }: TreeJob): boolean =>
-  ['queued', 'running', 'parked'].includes(state) || why === 'unreported';
+  ['queued', 'running', 'waiting', 'parked'].includes(state) || why === 'unreported';
 
 /** The parked jobs that a job above still waits for. A parent that was retried before its child would be parked again at once. */
 export const toRetry = (trees: readonly TreeJob[]): (TreeJob & { key: number })[] =>

@@ -5,7 +5,7 @@ import type { PostState } from '../wire/ops/jobs.ts';
 import { listeningText } from '../wire/reports.ts';
 import { markOf } from './direct.ts';
 
-export const JOB_STATES = ['queued', 'running', 'parked', 'answered', 'done', 'gone', 'unknown'] as const;
+export const JOB_STATES = ['queued', 'running', 'waiting', 'parked', 'answered', 'done', 'gone', 'unknown'] as const;
 
 const REASONS = {
   cancelled: 'it was cancelled',
@@ -23,16 +23,19 @@ const REASONS = {
 /** What has become of a direct post. */
 export interface JobState {
   /**
-   * The job's state. `answered` means that it has a reply, and `done` that its recipient has finished it and sent the
-   * notice that no reply will come. `gone` means that it was cancelled, removed or never delivered.
+   * The job's state. `waiting` means that its run was suspended until a child has an outcome. `answered` means that it
+   * has a reply, and `done` that its recipient has finished it and sent the notice that no reply will come. `gone` means
+   * that it was cancelled, removed or never delivered.
    */
   readonly state: (typeof JOB_STATES)[number];
   /** The reason, if the state is `gone` or `unknown`. */
   readonly why?: keyof typeof REASONS;
   /** Set with `no-notice` if the job had been parked. It was dropped since, or retried and then confirmed. */
   readonly wasParked?: true;
-  /** When a reader took the running job, in milliseconds since the epoch. */
+  /** When a reader took the running job, or when the waiting job began to wait, in milliseconds since the epoch. */
   readonly since?: number;
+  /** The recipient and the id of the child for which a waiting job waits. */
+  readonly waitsFor?: { readonly to: string; readonly id: string };
   /** The latest progress text that the handler of a running job has reported. */
   readonly progress?: string;
   /** When a running job that waits for a retry will be run again, in milliseconds since the epoch. */
@@ -110,6 +113,10 @@ export function judgeJob({ record, replies, isCancelled, isCut, isAmbiguous }: J
 }
 
 function judgePending(record: PostState, now: number | undefined): JobState {
+  if (record.waitsFor !== undefined) {
+    const { since, ...waitsFor } = record.waitsFor;
+    return { state: 'waiting', since, waitsFor };
+  }
   const { delivered, returned, runningMs, nextRunMs, note, readers, listening, unwakeable, pausedMs } = record;
   const known = {
     ...(readers !== undefined && { readers }),
@@ -150,7 +157,8 @@ export function jobText(job: JobState, now: number): string {
 }
 
 /** What a sender should know of who is there to take a pending job. */
-export function takerText({ readers, listening, unwakeable }: JobState): string | undefined {
+export function takerText({ readers, listening, unwakeable, waitsFor }: JobState): string | undefined {
+  if (waitsFor) return `it runs again when ${waitsFor.to} answers`;
   if (listening) return `its agent is ${listeningText({ unwakeable })}`;
   return readers === 0 ? 'no reader is connected' : undefined;
 }

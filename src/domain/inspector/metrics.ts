@@ -99,6 +99,13 @@ export const metrics = defineMetrics({
     panel: 'Owed by agent',
     over: 'max',
   },
+  plane3_agent_waiting_jobs: {
+    kind: 'gauge',
+    help: 'Jobs of an agent that are suspended until a child has an outcome. Absent if it has none.',
+    labels: ['agent'],
+    panel: 'Owed by agent',
+    over: 'max',
+  },
   plane3_owed_oldest_age_seconds: {
     kind: 'gauge',
     help: 'Age of the oldest post that a member has not confirmed yet; 0 if there is none. Absent while the store does not answer.',

@@ -38,6 +38,8 @@ const childRowSchema = z.object({
   to: principalSchema.optional(),
   /** The sequence of its reply, if the store had no room to keep that. */
   unkeptReply: sequenceSchema.optional(),
+  /** True: the child has woken its parent. False: a run has asked for it since. The parent's latest such row counts. */
+  unread: z.boolean().optional(),
 });
 export type ChildRow = z.infer<typeof childRowSchema>;
 

@@ -1,6 +1,7 @@
 /**
  * A parked post: an entry that has moved to a subject of INBOX that the reader passes by, with a note in a header. It always
  * carries its post. The subject has fewer tokens than that of an entry, and says all that its authorization depends on.
+ * A waiting job is stored in the same way. Its note has `waitsFor`, and its subject tells it apart, so that it can be counted.
  */
 
 import { z } from 'zod';
@@ -11,7 +12,7 @@ import { readJson, shaped } from './message.ts';
 import type { StoredMessage } from './stored.ts';
 import { entrySubject } from './subjects.ts';
 
-/** Of one member. */
+/** Of one member, with its waiting jobs. */
 export const PARKED_MAX = 10_000;
 export const REASON_CHARS = 500;
 export const STDERR_CHARS = 2_000;
@@ -27,6 +28,8 @@ export const noteSchema = z.object({
   stderr: z.string().max(STDERR_CHARS).optional(),
   /** The child jobs without output whose error the last run has not caught. */
   silentChildren: z.array(silentChildSchema).max(SILENT_CHILDREN_MAX).optional(),
+  /** The job has not failed. It waits until this child has an outcome. */
+  waitsFor: silentChildSchema.optional(),
 });
 export type Note = z.infer<typeof noteSchema>;
 
@@ -38,6 +41,8 @@ export interface ParkedGroup {
   readonly member: Member;
   readonly channel: string;
   readonly generation: number;
+  /** The posts are waiting jobs. Their subject has a 0 before the generation, so an earlier release takes them for parked. */
+  readonly isWaiting?: boolean;
 }
 export type ParkedCount = ParkedGroup & { readonly count: number };
 
@@ -58,13 +63,15 @@ const name = (token: string): string => token.replaceAll('/', '.');
 export const parkedOf = (space: string, member?: Member): string =>
   `cotal.${space}.dinbox.=parked.${member === undefined ? '*' : token(memberKey(member))}.*`;
 
-export const parkedSubject = (space: string, { member, channel, generation }: ParkedGroup): string =>
-  `cotal.${space}.dinbox.=parked.${token(memberKey(member))}.${generation}/${token(channel)}`;
+export const parkedSubject = (space: string, { member, channel, generation, isWaiting }: ParkedGroup): string =>
+  `cotal.${space}.dinbox.=parked.${token(memberKey(member))}.${isWaiting ? 0 : ''}${generation}/${token(channel)}`;
 
 function readParkedSubject(subject: string): ParkedGroup | undefined {
-  const [, key = '', generation, rest = ''] = /\.dinbox\.=parked\.([^.]+)\.(\d{1,9})\/([^.]+)$/.exec(subject) ?? [];
+  const [, key = '', generation = '', rest = ''] =
+    /\.dinbox\.=parked\.([^.]+)\.(\d{1,9})\/([^.]+)$/.exec(subject) ?? [];
   const [member, channel] = [readMember(name(key)), name(rest)];
-  return member !== undefined && isChannel(channel) ? { member, channel, generation: Number(generation) } : undefined;
+  if (member === undefined || !isChannel(channel)) return undefined;
+  return { member, channel, generation: Number(generation), ...(/^0\d/.test(generation) && { isWaiting: true }) };
 }
 
 /** Picks the parked posts from the numbers of messages by subject. */
@@ -74,13 +81,27 @@ export const parkedIn = (subjects: Iterable<readonly [string, number]>): ParkedC
     return group === undefined ? [] : [{ ...group, count }];
   });
 
-/** How many posts each member has parked, by its key; nothing if none has any. */
-export function parkedByMember(subjects: Iterable<readonly [string, number]>): { parked?: Map<string, number> } {
-  const parked = new Map<string, number>();
-  for (const { member, count } of parkedIn(subjects)) {
-    parked.set(memberKey(member), (parked.get(memberKey(member)) ?? 0) + count);
+/** How many parked posts and waiting jobs each member has, by its key. A map that would be empty is left out. */
+export function parkedByMember(subjects: Iterable<readonly [string, number]>): {
+  parked?: Map<string, number>;
+  waiting?: Map<string, number>;
+} {
+  const maps: ReturnType<typeof parkedByMember> = {};
+  for (const { member, count, isWaiting } of parkedIn(subjects)) {
+    const kind = isWaiting ? 'waiting' : 'parked';
+    const counts = maps[kind] ?? new Map<string, number>();
+    maps[kind] = counts.set(memberKey(member), (counts.get(memberKey(member)) ?? 0) + count);
   }
-  return parked.size === 0 ? {} : { parked };
+  return maps;
+}
+
+/** The parked posts and the waiting jobs of each member, added up. */
+export function setAsideOf(
+  counts: Partial<Record<'parked' | 'waiting', ReadonlyMap<string, number>>>,
+): Map<string, number> {
+  const all = new Map(counts.parked);
+  for (const [key, count] of counts.waiting ?? []) all.set(key, (all.get(key) ?? 0) + count);
+  return all;
 }
 
 export const totalOf = (groups: readonly { count: number }[]): number =>

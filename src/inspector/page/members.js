@@ -43,6 +43,7 @@ function rowOf(row, most) {
     shortfall ? `${number(shortfall.count)} missed: quota reached` : [],
     parked ? `${number(parked)} parked` : [],
   ].flat();
+  const waiting = row.waitingJobs ? [make('span', 'badge', `${number(row.waitingJobs)} waiting`)] : [];
   return make(
     'tr',
     '',
@@ -57,7 +58,7 @@ function rowOf(row, most) {
       readers ? `${number(readers)} connected` : row.listening ? 'listening' : readers === 0 ? 'offline' : 'unknown',
     ),
     make('td', 'figure', oldestAgeMs === null ? '' : duration(oldestAgeMs)),
-    make('td', '', ...notes.map((note) => make('span', 'badge warn', note))),
+    make('td', '', ...notes.map((note) => make('span', 'badge warn', note)), ...waiting),
     Object.assign(make('td', '', make('span', tone ? `badge ${tone}` : 'faint', verdict.state.replaceAll('-', ' '))), {
       title: `phase in the reader: ${phase}`,
     }),

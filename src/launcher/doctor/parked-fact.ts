@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { keptIn, keptSubject } from '../../domain/wire/kept.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
-import { parkedByMember, totalOf } from '../../domain/wire/parked.ts';
+import { parkedByMember, parkedIn, totalOf } from '../../domain/wire/parked.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import { type Fact, fact, listFact } from './fact.ts';
 
@@ -15,7 +15,7 @@ const infoSchema = z.object({
   state: z.object({ subjects: z.record(z.string(), z.number()).default({}) }),
 });
 
-/** `total` also counts what is kept for child jobs, since that is not pending either. It is 0 if it is unknown. */
+/** `total` also counts waiting jobs and what is kept for child jobs, which are not pending either. It is 0 if it is unknown. */
 export async function parkedFact(
   connection: NatsConnection,
   space: string,
@@ -40,7 +40,7 @@ export async function parkedFact(
       value.length === 0
         ? fact(NAME, true, value, 'no posts are parked')
         : listFact(NAME, false, value, 'parked posts', ` ${each}`);
-    return { fact: checked, total: totalOf(value) + keptIn(subjects) };
+    return { fact: checked, total: totalOf(parkedIn(subjects)) + keptIn(subjects) };
   } catch (error) {
     return unknown(messageOf(error));
   }

@@ -13,6 +13,7 @@
  *       again after an outage is first left to the worker that had it
  *   J8  a run, or the wait for the next one, ends when its post is no longer pending, and nothing follows from it
  *   J9  a drain starts no run. The one that has begun may finish, and is not counted if it fails
+ *   J10 a run that waits for a child is ended, and its job is set aside. That is no failure, and costs no pause
  */
 import { and, assign, not, or, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
@@ -40,13 +41,16 @@ export type RunFact =
   | { type: 'run.succeeded' }
   | { type: 'run.failed' }
   | Deferred
+  /** The run has asked to be ended until a child has an outcome. */
+  | { type: 'run.suspended' }
   /** The run said that no run of this post can succeed. */
   | { type: 'run.rejected' }
   /** The command has printed more than a reply holds, and may still be running. */
   | { type: 'run.overflowed' };
 /** Nothing is left of the run: its processes have ended, or its handler has returned. */
 export type RunGone = { type: 'run.gone' };
-export type EndCause = 'failure' | 'deferral' | 'rejection' | 'timeout' | 'overflow' | 'withdrawal' | 'stop';
+export type EndCause =
+  'failure' | 'deferral' | 'rejection' | 'timeout' | 'overflow' | 'suspension' | 'withdrawal' | 'stop';
 export type ReplyFact =
   /** The reply is stored, or there is none. */
   | { type: 'reply.settled' }
@@ -132,6 +136,7 @@ const worker = setup({
     postReply: promiseEffect<ReplyFact, Traced>('postReply'),
     confirmPost: promiseEffect<SettleFact, Traced>('confirmPost'),
     parkPost: promiseEffect<SettleFact, Traced>('parkPost'),
+    suspendPost: promiseEffect<SettleFact, Traced>('suspendPost'),
     releasePost: promiseEffect<{ type: 'post.released' }, Traced>('releasePost'),
   },
   actions: {
@@ -158,7 +163,8 @@ const worker = setup({
     isClosing: ({ context }) => context.isClosing,
     isSpent: ({ context }) => context.failures >= context.attempts,
     isFailing: ({ context }) => isFailing(context),
-    hasRunInVain: ({ context }) => context.cause !== null,
+    hasRunInVain: ({ context }) => context.cause !== null && context.cause !== 'suspension',
+    isSuspended: ({ context }) => context.cause === 'suspension',
     isUnfit: ({ context }) => context.cause === 'rejection' || context.cause === 'overflow',
     isWithdrawn: ({ context }) => context.cause === 'withdrawal',
     isDeferred: ({ context }) => context.cause === 'deferral',
@@ -269,6 +275,7 @@ export const workerMachine = worker.createMachine({
           actions: [endRun('deferral').actions, { type: 'keepDelay', params: fact }],
         },
         'run.rejected': endRun('rejection'),
+        'run.suspended': endRun('suspension'),
         'run.overflowed': endRun('overflow'),
         'post.withdrawn': endRun('withdrawal'),
         'stop.requested': stopRun,
@@ -292,6 +299,7 @@ export const workerMachine = worker.createMachine({
       on: {
         'run.gone': [
           { guard: 'isUnfit', target: 'Parking' },
+          { guard: 'isSuspended', target: 'Suspending' },
           { guard: or(['isWithdrawn', 'isDraining']), target: 'Releasing' },
           { guard: 'isDeferred', target: 'Resting' },
           { target: 'Failed' },
@@ -339,8 +347,14 @@ export const workerMachine = worker.createMachine({
       on: { 'post.settled': 'Releasing' },
     },
 
+    Suspending: {
+      description: 'The daemon keeps the job, and makes it pending again when its child has an outcome.',
+      ...asking(effect('suspendPost', traced()), lastTry),
+      on: { 'post.settled': 'Releasing' },
+    },
+
     Releasing: {
-      description: 'A post that is neither confirmed nor parked goes back.',
+      description: 'A post that is not confirmed, parked or suspended goes back.',
       exit: 'forgetRuns',
       invoke: effect('releasePost', traced()),
       on: {

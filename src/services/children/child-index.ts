@@ -38,6 +38,8 @@ export interface ParentJob {
    */
   hasEnded?: boolean;
   unkept?: Unkept;
+  /** The id of the child that has woken the job, until a run asks for that child (`unread-answers.ts`). */
+  unread?: string | undefined;
 }
 
 /**
@@ -53,7 +55,13 @@ export interface Child extends Pick<ChildRow, 'seq' | 'to'> {
    */
   reply?: number;
   notice?: number;
+  /** Whether a post has ended the child since a run last asked for it. Undefined if this daemon has seen neither. */
+  hasNews?: boolean;
+  /** The writer has seen that the child was parked or cancelled. */
+  wasClosed?: true;
 }
+
+export const hasOutcome = ({ reply, notice }: Child): boolean => (reply ?? notice) !== undefined;
 
 interface Asker {
   readonly parents: Map<string, ParentJob>;
@@ -80,11 +88,13 @@ const digestOf = ({ channel, seq, id }: JobKey): string =>
 export class ChildIndex {
   readonly #askers = new Map<string, Asker>();
   readonly #journal: Journal | undefined;
+  readonly #onNews: ((member: Member, id: string) => void) | undefined;
   /** Jobs up to this sequence of CHAT may have children that are missing from the index. */
   #doubtfulTo = Number.POSITIVE_INFINITY;
 
-  constructor(journal?: Journal) {
+  constructor(journal?: Journal, onNews?: (member: Member, id: string) => void) {
     this.#journal = journal;
+    this.#onNews = onNews;
   }
 
   async load({ kept, posts }: { kept: Kept; posts: Posts }): Promise<{ kind: 'read' } | Silent> {
@@ -98,6 +108,7 @@ export class ChildIndex {
         if (child === undefined) continue;
         child.parent.isInherited = true;
         if (child.parent.weight >= CHILDREN_MAX.job) child.parent.unkept = 'count';
+        if (row.unread !== undefined) child.parent.unread = row.unread ? row.id : undefined;
         if (row.unkeptReply === undefined) continue;
         child.reply = row.unkeptReply;
         child.parent.unkept ??= 'room';
@@ -173,6 +184,15 @@ export class ChildIndex {
     if (parent === undefined) this.#doubtfulTo = Math.max(this.#doubtfulTo, asOf);
     else this.noteUnkept(parent, 'count');
     return true;
+  }
+
+  /** Notes a post that ends the child with this id: its outcome, or the word that it was parked or cancelled. */
+  noteNews(member: Member, id: string, kind: 'outcome' | 'closed'): void {
+    const child = this.child(member, id);
+    if (child === undefined) return;
+    child.hasNews = true;
+    if (kind === 'closed') child.wasClosed = true;
+    this.#onNews?.(member, id);
   }
 
   noteUnkept(parent: ParentJob, why: Unkept): void {

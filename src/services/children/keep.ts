@@ -39,9 +39,17 @@ export interface ToKeep extends KeptToStore {
 export function keptOf(ports: KeepPorts, post: RoutedPost): ToKeep[] {
   const { message, targets } = post;
   if (message.parent === undefined && message.replyTo === undefined) return [];
+  noteCancel(ports, message);
   const owners = targets.filter(({ member }) => isDirectChannelOf(message.channel, member.actor));
   const outcomes = owners.flatMap((asker) => outcomeOf(ports, post, asker) ?? []);
   return outcomes.concat(rowOf(ports, post, owners) ?? []);
+}
+
+/** An agent that cancels a child records that in a post to itself. */
+function noteCancel({ children }: KeepPorts, message: Message): void {
+  const mark = markOf(message);
+  const asker = mark?.cancelled === undefined ? undefined : readMember(`${message.from.id}.${mark.uid}`);
+  if (asker !== undefined) children.noteNews(asker, message.replyTo ?? '', 'closed');
 }
 
 function rowOf({ index, children }: KeepPorts, post: RoutedPost, owners: readonly Target[]): KeptToStore | undefined {
@@ -68,8 +76,10 @@ function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): To
   if (child?.to !== message.from.id || child.parent.hasEnded) return undefined;
   // A child's first reply and its first `no-reply` notice are tracked separately, because a reply may still come after that
   // notice.
-  if (isAnswer(message)) child.reply ??= seq;
-  else if (markOf(message)?.outcome === 'no-reply') child.notice ??= seq;
+  const kind = isAnswer(message) ? 'reply' : markOf(message)?.outcome;
+  if (kind === 'reply') child.reply ??= seq;
+  if (kind === 'no-reply') child.notice ??= seq;
+  if (kind) children.noteNews(asker.member, message.replyTo as string, kind === 'parked' ? 'closed' : 'outcome');
   if (seq !== child.reply && seq !== child.notice) return undefined;
   child.parent.lastPost = Math.max(child.parent.lastPost, seq);
   const { reason, generation } = asker;

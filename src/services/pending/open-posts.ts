@@ -5,6 +5,7 @@
  */
 
 import { type Member, memberKey, memberOf } from '../../domain/names.ts';
+import { setAsideOf } from '../../domain/wire/parked.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Entries, Pause } from '../ports.ts';
 import { answered } from '../silence.ts';
@@ -50,7 +51,7 @@ const listsIn = (open: OpenSummaries): (Scope & { key: string; list: SummaryList
 
 /** The reason for which a post was parked can be far longer than its summary. */
 const withoutReason = ({ note, ...message }: InboxMessage): InboxMessage =>
-  note === undefined ? message : { ...message, note: { reason: '', exitCode: note.exitCode } };
+  note === undefined ? message : { ...message, note: { reason: '', exitCode: note.exitCode, waitsFor: note.waitsFor } };
 
 const countOf = ({ pending, parked }: Counts, keys: readonly string[]): number =>
   keys.reduce((sum, key) => sum + (pending.get(key) ?? 0) + (parked.get(key) ?? 0), 0);
@@ -99,7 +100,7 @@ export class OpenPosts {
 
   async #update(removed: OnRemoved): Promise<Inventory> {
     const read = answered(await this.#ports.entries.counts({}));
-    const counts: Counts = { pending: read.counts, parked: read.parked ?? new Map() };
+    const counts: Counts = { pending: read.counts, parked: setAsideOf(read) };
     const keys = [...new Set([...counts.pending.keys(), ...counts.parked.keys()])];
     const [direct, other] = [keys.filter(this.#isDirect), keys.filter((key) => !this.#isDirect(key))];
     const [total, others] = [countOf(counts, direct), { keys: other, posts: countOf(counts, other) }];

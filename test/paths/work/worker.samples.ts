@@ -8,7 +8,13 @@ type WorkerStep = Step<ContextFrom<typeof workerMachine>>;
 const facts = (...types: string[]) => types.map((type) => ({ type }));
 const times = { graceMs: 5_000, backOffMs: 1_000, pauseMs: 60_000 };
 const DELAY_MS = 35_000;
-const ASKED = { Checking: 'checkPost', Replying: 'postReply', Confirming: 'confirmPost', Parking: 'parkPost' };
+const ASKED = {
+  Checking: 'checkPost',
+  Replying: 'postReply',
+  Confirming: 'confirmPost',
+  Parking: 'parkPost',
+  Suspending: 'suspendPost',
+};
 
 const starts = (step: WorkerStep, id: string): boolean => step.started(id) !== undefined;
 const isStop = (step: WorkerStep): boolean => step.received('stop.requested') && step.before.status === 'active';
@@ -27,6 +33,7 @@ const CAUSES = {
   'run.deferred': 'deferral',
   'run.rejected': 'rejection',
   'run.overflowed': 'overflow',
+  'run.suspended': 'suspension',
   'post.withdrawn': 'withdrawal',
   'stop.requested': 'stop',
   'effect.failed': 'stop',
@@ -34,10 +41,11 @@ const CAUSES = {
 const isSpent = (step: WorkerStep): boolean =>
   hasFailed(step) && step.before.context.failures + 1 >= step.before.context.attempts;
 const earnsPause = ({ before: { context } }: WorkerStep): boolean =>
-  context.streak >= 3 && !context.isSibling && context.cause !== null;
+  context.streak >= 3 && !context.isSibling && ![null, 'suspension'].includes(context.cause);
 const acts = ({ effects }: WorkerStep, name: string): boolean => effects.some(({ action }) => action === name);
 const isLastTry = (step: WorkerStep): boolean =>
-  isStop(step) && ['Replying', 'Confirming', 'Parking'].some((state) => step.before.is(`${state}.Stalled`));
+  isStop(step) &&
+  ['Replying', 'Confirming', 'Parking', 'Suspending'].some((state) => step.before.is(`${state}.Stalled`));
 const isFirstAsk = (step: WorkerStep): boolean => step.before.begun && step.elapsed !== 'askAgain' && !isLastTry(step);
 const paramsOf = ({ effects }: WorkerStep, name: string) =>
   effects.find((effect) => effect.kind === 'act' && effect.action === name)?.params;
@@ -53,7 +61,7 @@ export const samples = samplesOf(workerMachine, {
     takePost: [...facts('post.taken', 'limit.reached'), { type: 'post.taken', isSibling: true }],
     checkPost: facts('post.due', 'post.answered', 'post.contested', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
     runPost: [
-      ...facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
+      ...facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed', 'run.suspended'),
       { type: 'run.deferred', delayMs: DELAY_MS },
     ],
     timeRun: facts('run.overdue'),
@@ -63,6 +71,7 @@ export const samples = samplesOf(workerMachine, {
     postReply: facts('reply.settled', 'reply.unfit', 'post.withdrawn', 'mesh.stalled'),
     confirmPost: facts('post.settled', 'mesh.stalled'),
     parkPost: facts('post.settled', 'mesh.stalled'),
+    suspendPost: facts('post.settled', 'mesh.stalled'),
     releasePost: facts('post.released'),
   },
   abstractContext: ({ failures, streak, isSibling, cause, delayMs, isClosing, isDraining, isStopping }) => ({
@@ -129,7 +138,10 @@ export const samples = samplesOf(workerMachine, {
           hasEnded(step, 'withdrawal') ||
           (isStop(step) && isIdle) ||
           (isDrain(step) && ['Checking', 'Yielding', 'Resting'].some(before.is)) ||
-          (before.context.isDraining && step.received('post.due', 'post.contested', 'run.gone') && !isUnfit(step)) ||
+          (before.context.isDraining &&
+            step.received('post.due', 'post.contested', 'run.gone') &&
+            !isUnfit(step) &&
+            !hasEnded(step, 'suspension')) ||
           (before.context.isStopping && step.received('mesh.stalled'));
         return starts(step, 'releasePost') === isDue || 'a later post overtakes it, or it is kept for ever';
       },
@@ -293,6 +305,13 @@ export const samples = samplesOf(workerMachine, {
       says: 'while a run goes on or waits to be repeated, the worker watches whether the post is still pending',
       when: ({ after }) => ['Yielding', 'Running', 'Resting'].some(after.is),
       holds: ({ after }) => after.running('watchPost') || 'a purged post is worked on',
+    },
+    {
+      clause: 'J10',
+      says: 'the worker sets a job aside to wait once its suspended run is gone, also while it stops, and in no other case',
+      when: isFirstAsk,
+      holds: (step) =>
+        starts(step, 'suspendPost') === hasEnded(step, 'suspension') || 'it runs on, or is asked for twice',
     },
     {
       clause: 'J9',

@@ -16,7 +16,10 @@ export function memoryParked({ wire, incarnation }: { wire: Wire; incarnation: s
         return { kind: 'read', copy: kept.find((each) => each.seq === seq) };
       }),
     store: ({ member, entry, post, note, id }) => {
-      const [subject, headers] = [parkedSubject(space, { member, ...entry }), parkedHeaders(member, note, incarnation)];
+      const [subject, headers] = [
+        parkedSubject(space, { member, ...entry, isWaiting: note.waitsFor !== undefined }),
+        parkedHeaders(member, note, incarnation),
+      ];
       return storeAll(store, [{ subject, data: encodeEntry(post, entry), headers, msgId: id }]);
     },
     counts: ({ member }) =>

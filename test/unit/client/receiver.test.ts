@@ -224,6 +224,22 @@ describe('receiving posts', () => {
     expect([parked.confirmed, retried.confirmed]).toEqual([1, 0]);
   });
 
+  it('a job that is woken while the client still parks it goes back at once, also if the parking is repeated', async () => {
+    const parked = { ...copyOf(1), entrySeq: 1, confirm: async () => ({ kind: answers.shift() }) };
+    const answers = ['unanswered', 'confirmed'];
+    const woken = Object.assign(copyOf(2, { seq: 101 }), { entrySeq: 2, isRetried: true });
+    const park = async () => {
+      receiver.offerCopy(post('a'), woken);
+      return true;
+    };
+    const { receiver } = receiverOf({ park });
+    receiver.offerCopy(post('a'), parked);
+    const job = receiver.take('none');
+    await expect(job.park('it waits', { waitMs: 0 })).rejects.toMatchObject({ code: 'park.unanswered' });
+    expect(await job.park('it waits')).toBe(true);
+    expect(woken).toMatchObject({ confirmed: 0, givenBack: 1 });
+  });
+
   it('the client returns a copy to the broker without surfacing it while a leave of its channel is in progress', () => {
     let isLeaving = true;
     const { receiver, takeAll } = receiverOf({ isLeaving: ({ generation }) => isLeaving && generation === 1 });

@@ -18,7 +18,7 @@ export const parkedOps = {
     data: z.object({
       /** `key`: for `unparkPost`. `msg` is absent if it fits into no reply. `orphan`: a job above it has ended. */
       items: z.array(
-        noteSchema.extend({
+        noteSchema.omit({ waitsFor: true }).extend({
           key: sequenceSchema,
           channel: channelSchema,
           seq: sequenceSchema,

@@ -16,7 +16,7 @@ export function natsParked(of: { broker: GatedBroker; space: string; incarnation
       return page.kind === 'read' ? { kind: 'read', copy: page.messages.find((each) => each.seq === seq) } : page;
     },
     async store({ member, entry, post, note, id }) {
-      const subject = parkedSubject(space, { member, ...entry });
+      const subject = parkedSubject(space, { member, ...entry, isWaiting: note.waitsFor !== undefined });
       const headers = parkedHeaders(member, note, incarnation);
       const outcome = await broker.batch([{ subject, data: encodeEntry(post, entry), headers, msgId: id }]);
       return outcome.kind === 'stored' || outcome.kind === 'duplicate' || outcome.kind === 'silent'

@@ -7,7 +7,7 @@ import { type Member, memberKey, memberOf, principalOf, readMember } from '../..
 import { isOpen } from '../../../domain/registry/interval.ts';
 import { type Evidence, WARN_AFTER_MS } from '../../../domain/verdict.ts';
 import { OWED_MAX } from '../../../domain/wire/ops/admin.ts';
-import { totalOf } from '../../../domain/wire/parked.ts';
+import { setAsideOf, totalOf } from '../../../domain/wire/parked.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { Activity, Attendance } from '../../../domain/wire/reports.ts';
 import type { Shortfall } from '../../../domain/wire/rows.ts';
@@ -82,7 +82,7 @@ export async function owedToAll(ports: RequestPorts, args: ArgsOf<'owed'>): Prom
   const { after = '', limit = OWED_MAX } = args;
   const [totals, floor, beyondHops] = await allAnswered([readTotals(ports), ports.rows.floor(), listBeyondHops(ports)]);
   const { owed, held, short } = totals;
-  const keys = new Set([...owed.counts.keys(), ...held.counts.keys(), ...short.keys(), ...(owed.parked?.keys() ?? [])]);
+  const keys = new Set([...owed.counts.keys(), ...held.counts.keys(), ...short.keys(), ...setAsideOf(owed).keys()]);
   const all = [...keys].sort().filter((key) => key > after && readMember(key) !== undefined);
   const rows = await evidenceOf(ports, totals, all.slice(0, limit));
   const ofSpace = {
@@ -101,10 +101,12 @@ export async function owedToAll(ports: RequestPorts, args: ArgsOf<'owed'>): Prom
 export async function owedToOne(ports: RequestPorts, principal: string): Promise<DataOf<'owed'>> {
   const { member } = await lifecycleOf(ports, principal);
   const [totals, counts] = await allAnswered([readTotals(ports, { member }), ports.parked.counts({ member })]);
-  const parked = totalOf(counts.groups);
+  const waitingJobs = totalOf(counts.groups.filter(({ isWaiting }) => isWaiting));
+  const parked = totalOf(counts.groups) - waitingJobs;
   const members = (await evidenceOf(ports, totals, [memberKey(member)])).map((row) => ({
     ...row,
     ...(parked > 0 && { parked }),
+    ...(waitingJobs > 0 && { waitingJobs }),
     ...(row.runs && { runs: firstThatFit(ports.reports.runsOf(principal), ports.maxPayload(), row) }),
   }));
   return { members, more: false };
@@ -145,6 +147,7 @@ async function owedOf(
     oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
     givenUp: givenUp?.count ?? 0,
     ...(owed.parked?.has(key) && { parked: owed.parked.get(key) }),
+    ...(owed.waiting?.has(key) && { waitingJobs: owed.waiting.get(key) }),
     ...(isBlocked ? { blocked: true } : {}),
     ...(shortfall === undefined ? {} : { shortfall }),
     ...(isBehind ? { behind: true } : {}),

@@ -4,6 +4,7 @@
  */
 import { isHostedChannel } from '../../../domain/client/addressed.ts';
 import { type Member, readMember } from '../../../domain/names.ts';
+import { setAsideOf } from '../../../domain/wire/parked.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
 import { answered } from '../../silence.ts';
@@ -23,14 +24,15 @@ export async function pendingFor(
     await aside(briefly(ports, ports.writer.settledTo(seq)));
     return page;
   }
-  const { counts, parked } = answered(await ports.entries.counts({}));
-  const keys = [...new Set([...counts.keys(), ...(parked?.keys() ?? [])])].filter((key) => key > after).sort();
+  const owed = answered(await ports.entries.counts({}));
+  const keys = [...new Set([...owed.counts.keys(), ...setAsideOf(owed).keys()])].filter((key) => key > after).sort();
   for (const key of keys.slice(0, READERS_AT_ONCE)) {
     const member = readMember(key);
     const query = member && { member, channel: await channelToSearch(ports, member, channel), seqs: [seq] };
     const found = query ? await onceListed(ports, aside, () => ports.record.find(query, () => true)) : [];
     if (found === 'unknown') return page;
-    for (const { channel, state, delivered } of found) page.members.push({ member: key, channel, state, delivered });
+    for (const { channel, state, delivered, note } of found)
+      page.members.push({ member: key, channel, state: note?.waitsFor ? 'waiting' : state, delivered });
     page.after = key;
   }
   return { ...page, more: keys.length > READERS_AT_ONCE };

@@ -6,6 +6,7 @@ import type { MemberBacklog, Ranking, RankingAnswer } from '../../../domain/insp
 import { memberKey, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { isOpen } from '../../../domain/registry/interval.ts';
 import { type Judged, judged, needsLook, WARN_AFTER_MS, worstFirst } from '../../../domain/verdict.ts';
+import { setAsideOf } from '../../../domain/wire/parked.ts';
 import type { Run } from '../../../domain/wire/reports.ts';
 import { estimatePending } from '../../pending/confirmed.ts';
 import { orSilent } from '../../silence.ts';
@@ -29,10 +30,10 @@ export async function ranking(ports: RequestPorts, search: string): Promise<Rank
 /** The members that stand worst, among those that match `search`. */
 async function rankMembers(ports: RequestPorts, search: string): Promise<Ranking> {
   const totals = await readTotals(ports);
-  const { counts, parked, direct = [] } = totals.owed;
+  const { counts, direct = [] } = totals.owed;
   const joined = channelsByMember(ports);
   const directAges = await ports.waiting.directAges([...direct], 'remembered');
-  const all = [...new Set([...joined.keys(), ...counts.keys(), ...(parked?.keys() ?? [])])]
+  const all = [...new Set([...joined.keys(), ...counts.keys(), ...setAsideOf(totals.owed).keys()])]
     .filter((key) => readMember(key) !== undefined)
     .sort()
     .map((key) => estimateOf(ports, totals, key, directAges.get(key)))

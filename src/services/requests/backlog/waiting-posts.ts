@@ -27,6 +27,7 @@ export interface Waiting {
   /** How many posts each agent has, replies and notices included. Agents with none are left out. */
   readonly pending: Tallies;
   readonly parked: Tallies;
+  readonly waitingJobs: Tallies;
 }
 
 /** For each list of a look. */
@@ -110,6 +111,7 @@ export class WaitingPosts {
     if (owed.kind === 'silent') return undefined;
     const pending = talliesOf([...owed.counts].map(([key, n]) => [key, estimatePending(this.#ports, [key], n)]));
     const parked = talliesOf([...(owed.parked ?? [])]);
+    const waitingJobs = talliesOf([...(owed.waiting ?? [])]);
     const behind = [...owed.counts.keys()].flatMap((key) => {
       const member = readMember(key);
       return member === undefined ? [] : [{ key, member, channel: undefined }];
@@ -119,7 +121,7 @@ export class WaitingPosts {
     );
     const [posts, unattended] = await Promise.all([this.#ages('posts', behind), this.#ages('unattended', away)]);
     const stalled = reports.stalled().map(({ agent, ms }) => ({ agent, ageMs: ms }));
-    return posts && unattended && { posts, unattended, stalled, pending, parked };
+    return posts && unattended && { posts, unattended, stalled, pending, parked, waitingJobs };
   }
 
   async #ages(

@@ -3,7 +3,8 @@ import type { parkedOps } from '../../../domain/wire/ops/parked.ts';
 import { noKeys, oneKey, pageKeys } from '../epoch-keys.ts';
 import { isParkedOrphan, listWithOrphans } from '../jobs/parked-orphans.ts';
 import { parkPost, unparkPost } from '../jobs/parking.ts';
-import { replaceSilentChildren, silentChildren } from '../jobs/silent-children.ts';
+import { parkedJob, replaceSilentChildren, silentChildren } from '../jobs/silent-children.ts';
+import { forgetUnread } from '../jobs/unread-answers.ts';
 import type { Handlers } from '../operation.ts';
 
 export const parkedHandlers: Handlers<typeof parkedOps> = {
@@ -22,6 +23,9 @@ export const parkedHandlers: Handlers<typeof parkedOps> = {
       // them. So it has to run before this agent's lock is taken below.
       const isOrphan = retry && (await isParkedOrphan(ports, member, key));
       if (anew && retry && !isOrphan) await replaceSilentChildren(ports, member, key);
+      // Whoever retries a job may have changed its question on purpose.
+      const job = retry && ports.children.has(member) && (await parkedJob(ports, member, key));
+      if (job) await forgetUnread(ports, ports.children.parent(member, job));
       return ports.moving(member.actor, () => unparkPost(ports, member, { key, retry: retry && !isOrphan }));
     },
   },

@@ -3,14 +3,17 @@
  * posted before, for example by an earlier run of the job. New children are added to the `ChildIndex`.
  */
 
+import { isNamed } from '../../../domain/client/thread.ts';
 import type { Member } from '../../../domain/names.ts';
 import { type ChildId, type JobKey, readChildId } from '../../../domain/wire/link.ts';
 import type { Admission } from '../../../domain/wire/ops/jobs.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import { hasOutcome } from '../../children/child-index.ts';
 import type { RequestPorts } from '../operation.ts';
 import type { Aside } from '../read-turns.ts';
 import { briefly } from '../short-waits.ts';
 import { checkJobs } from './orphans.ts';
+import { forgetUnread } from './unread-answers.ts';
 
 type Wanted = ArgsOf<'admitChildren'>['children'][number];
 
@@ -34,6 +37,11 @@ export async function admitChildren(
     index.boundOf(member, job) === 'agent' && index.parent(member, job)?.unkept !== 'count';
   if (jobs.some(meetsBound)) await aside(briefly(ports, ports.sweep.run()));
   const checked = await checkJobs(ports, member, { jobs }, aside);
+  for (const { id } of children) {
+    const known = index.latest(member, id);
+    if (known !== undefined && known === index.latest(member, known.parent.unread))
+      await forgetUnread(ports, known.parent);
+  }
   const admissions = children.map((child, position): Admission => {
     return checked.standings[position] === 'unwanted' ? { state: 'unwanted' } : admit(ports, member, child);
   });
@@ -41,7 +49,7 @@ export async function admitChildren(
 }
 
 function admit({ children, sweep, writer }: RequestPorts, member: Member, wanted: Wanted): Admission {
-  const { parent, id, onlyKnown } = wanted;
+  const { parent, id, to, onlyKnown } = wanted;
   const known = children.latest(member, id);
   const job = children.parent(member, parent);
   if (onlyKnown && known === undefined && job?.unkept === 'count') {
@@ -52,9 +60,13 @@ function admit({ children, sweep, writer }: RequestPorts, member: Member, wanted
   }
   if (onlyKnown && (known === undefined || known.parent !== job)) return { state: 'none' };
   if (known !== undefined) {
-    const { number, seq, to, reply, notice } = known;
-    return { state: 'known', number, seq, to, ...((reply ?? notice) !== undefined && { hadOutcome: true }) };
+    // The run is about to look at the child, and so finds all that has happened until now.
+    known.hasNews = false;
+    const { number, seq } = known;
+    return { state: 'known', number, seq, to: known.to, ...(hasOutcome(known) && { hadOutcome: true }) };
   }
+  const wokenBy = children.latest(member, job?.unread)?.to;
+  if (to !== undefined && wokenBy !== undefined && isNamed(wokenBy, to)) return { state: 'changed' };
   if (children.passesOver(member, parent, parent.seq)) return MAY_BE_ASKED;
   children.add(member, { parent, id });
   sweep.noteAdmitted();

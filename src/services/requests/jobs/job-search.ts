@@ -9,7 +9,7 @@ import { DIRECT_CHANNELS, isDirectChannelOf, isReply, markOf, recipientOf } from
 import { contentOf } from '../../../domain/client/reused-id.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { type Message, messageSchema, readJson, readPost, shaped } from '../../../domain/wire/message.ts';
-import type { PostState } from '../../../domain/wire/ops/jobs.ts';
+import { type PostState, stateOfParked } from '../../../domain/wire/ops/jobs.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { Inventory } from '../../pending/open-posts.ts';
 import type { PostKeys } from '../../pending/post-list.ts';
@@ -203,8 +203,8 @@ async function describe(ports: RequestPorts, found: readonly OwnedPost[], withId
       ...(orphans[position] && { orphan: true as const }),
     };
     if (state === 'parked') {
-      const { exitCode, reason, silentChildren } = note ?? {};
-      items.push([at, { ...item, record: { state, exitCode }, key: at, reason, silentChildren }]);
+      const { reason, silentChildren } = note ?? {};
+      items.push([at, { ...item, record: stateOfParked(post), key: at, reason, silentChildren }]);
     } else {
       const run = reportedRun(ports, { principal: to, channel, seq }, true);
       const record = { state, delivered, ...ports.reports.presence(to), ...run };

@@ -5,7 +5,7 @@
 import { directChannel, markOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { readPost } from '../../../domain/wire/message.ts';
-import type { PostState } from '../../../domain/wire/ops/jobs.ts';
+import { type PostState, stateOfParked } from '../../../domain/wire/ops/jobs.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { pageOf, readAt } from '../../pending/read-at.ts';
 import type { Found } from '../../pending/record.ts';
@@ -69,12 +69,12 @@ async function lookAtSent(
         : await ports.record.find(query, (post) => post.from === from && isOwn(post.seq, post.uid));
     if (recorded === 'unknown') return recorded;
     found.push(...recorded);
-    for (const { seq, state, delivered, note } of recorded) {
+    for (const { seq, state, delivered, note, storedAt } of recorded) {
       // A post that is being parked or retried at this moment is found both as pending and as parked. It counts as pending.
       if (state === 'pending') {
         const run = reportedRun(ports, { principal, channel, seq }, notes);
         states.set(seq, { state, delivered, ...presence, ...run });
-      } else if (!states.has(seq)) states.set(seq, { state, exitCode: note?.exitCode });
+      } else if (!states.has(seq)) states.set(seq, stateOfParked({ note, storedAt }));
     }
     return 'read';
   };
@@ -186,7 +186,7 @@ export async function takeBack(ports: PeriodParts, sender: Lifecycle, sent: Sent
  * only if CHAT was lost and created anew, so that its sequences started again. A new post will get the same sequence, and must
  * not count as cancelled.
  */
-export function noteCancelled(ports: PeriodParts, removed: readonly Found[]): void {
+export function noteCancelled(ports: PeriodParts, removed: readonly { seq: number }[]): void {
   ports.cancelled.noteFinal(removed.filter(({ seq }) => ports.writer.isSettled(seq)).map(({ seq }) => [seq]));
 }
 

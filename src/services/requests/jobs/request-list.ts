@@ -5,7 +5,7 @@
 
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
-import type { PostState } from '../../../domain/wire/ops/jobs.ts';
+import { type PostState, stateOfParked } from '../../../domain/wire/ops/jobs.ts';
 import { totalOf } from '../../../domain/wire/parked.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ParentJob } from '../../children/child-index.ts';
@@ -129,9 +129,7 @@ function treeOf({ key, post }: OpenJob, byParent: ByParent): Set<string> {
 async function statesOf(ports: RequestPorts, jobs: readonly OpenJob[]): Promise<Map<OpenJob, PostState>> {
   const pending = jobs.filter(({ place }) => place === 'pending');
   const parked = jobs.filter(({ place }) => place === 'parked');
-  const states = new Map<OpenJob, PostState>(
-    parked.map((job) => [job, { state: 'parked', exitCode: job.post.note?.exitCode }]),
-  );
+  const states = new Map<OpenJob, PostState>(parked.map((job) => [job, stateOfParked(job.post)]));
   const reads = [...Map.groupBy(pending, ({ key }) => key)].map(async ([key, own]) => {
     const member = memberOf(key);
     const principal = principalOf(member);

@@ -7,7 +7,7 @@ import type { Member } from '../../../domain/names.ts';
 import { type ChildId, childId, readChildId } from '../../../domain/wire/link.ts';
 import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
-import type { ParentJob } from '../../children/child-index.ts';
+import { hasOutcome, type ParentJob } from '../../children/child-index.ts';
 import { childRow } from '../../children/keep.ts';
 import type { Summary } from '../../pending/summary.ts';
 import type { InboxSeq } from '../../ports.ts';
@@ -73,7 +73,7 @@ async function confirmedBy(
   );
   if ([...states.values()].includes('unknown')) return undefined;
   return asked.flatMap(([stem, child]) =>
-    states.get(child) === 'absent' && (child.reply ?? child.notice) === undefined ? { stem, number: child.number } : [],
+    states.get(child) === 'absent' && !hasOutcome(child) ? { stem, number: child.number } : [],
   );
 }
 
