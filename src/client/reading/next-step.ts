@@ -10,8 +10,11 @@ const UNDECIDED_MS = 2_000;
 const LONGEST_WAIT_MS = 30_000;
 const FOR_EVER = Number.POSITIVE_INFINITY;
 
-/** `waitMs`: how long the pull waits at the broker; with 0 it returns at once, so that the loop learns whether there is a copy. */
-export type PullStep = { readonly kind: 'pull'; readonly waitMs: number };
+/**
+ * `waitMs`: how long the pull waits at the broker; with 0 it returns at once, so that the loop learns whether there is a copy.
+ * `isThorough`: the read may end if this pull finds nothing, so the broker's count of copies is not taken on trust.
+ */
+export type PullStep = { readonly kind: 'pull'; readonly waitMs: number; readonly isThorough?: true };
 
 export type Step =
   | { readonly kind: 'take' | 'ask' | 'end' }
@@ -74,7 +77,9 @@ export function nextPull({ puller, demand, live }: Supply, leftMs: number): Pull
   const isLast = isEnding && !puller.isEmptySince(demand?.noneSince ?? 0);
   const mayWait = (puller.isEmpty && !isLast) || (leftMs === FOR_EVER && live.isEmpty && puller.pace.isCaughtUp);
   const waitMs = leftMs > 0 ? Math.ceil(Math.min(leftMs, LONGEST_WAIT_MS)) : LOOK_MS;
-  return { kind: 'pull', waitMs: mayWait ? waitMs : 0 };
+  if (mayWait) return { kind: 'pull', waitMs };
+  const mayEnd = leftMs !== FOR_EVER && demand?.noneSince !== undefined;
+  return { kind: 'pull', waitMs: 0, ...(mayEnd && { isThorough: true }) };
 }
 
 function sleep({ puller, live }: Supply, leftMs: number): Step {

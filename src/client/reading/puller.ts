@@ -10,6 +10,7 @@ import type { Message } from '../../domain/wire/message.ts';
 import type { Pull, PullEnd } from '../../services/nats/streams/pull.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { OwnCopies, PulledCopy } from './copies.ts';
+import type { PullStep } from './next-step.ts';
 import { Pace } from './pace.ts';
 import type { Receiver } from './receiver.ts';
 
@@ -113,7 +114,7 @@ export class Puller {
    * Pulls up to `wanted` copies. If `waitMs` is above 0, it instead waits that long for a single copy. It calls `ended` when
    * the pull ends, unless the pull was cancelled.
    */
-  pull(wanted: number, waitMs: number, ended: () => void): void {
+  pull(wanted: number, { waitMs, isThorough }: PullStep, ended: () => void): void {
     const { copies, receiver, changed } = this.#setting;
     const batch = waitMs > 0 ? 1 : wanted;
     let found = 0;
@@ -122,6 +123,7 @@ export class Puller {
     const pull = copies.pull({
       batch,
       waitMs,
+      isThorough,
       copy: (message, copy) => {
         found++;
         this.#offer(message, copy);

@@ -189,9 +189,9 @@ export class ReadLoop {
     if (ms > AHEAD_MS) puller?.expire();
   }
 
-  #pull(wanted: number, { waitMs }: PullStep): void {
+  #pull(wanted: number, step: PullStep): void {
     const { puller, turn, hasSlots } = this.#setting;
-    puller?.pull(Math.min(wanted, hasSlots ? puller.pace.available : puller.pace.batch), waitMs, () => {
+    puller?.pull(Math.min(wanted, hasSlots ? puller.pace.available : puller.pace.batch), step, () => {
       turn.liveSince = undefined;
       if (!this.#isAsked) this.#limitAhead();
     });

@@ -41,7 +41,9 @@ it.each([
   ['this round has asked', { emptyAt: 1, last: 'ask', isAsking: true }, SLEEP],
   ['the daemon’s answer is on its way', { emptyAt: 1, isAsking: true }, SLEEP],
   ['the daemon has promised a copy, and is asked again', { emptyAt: 1, isAsking: true, isComing: true }, pull(50)],
-  ['the daemon has said none after the last pull', { emptyAt: 1, noneSince: 2 }, pull(0)],
+  ['the daemon has said none after the last pull', { emptyAt: 1, noneSince: 2 }, { ...pull(0), isThorough: true }],
+  ['a post was read after the daemon said none', { noneSince: 2 }, { ...pull(0), isThorough: true }],
+  ['a follower’s pull cannot end its read', { noneSince: 2, leftMs: FOR_EVER }, pull(0)],
   ['a pull has found nothing after the daemon said none', { emptyAt: 2, noneSince: 1 }, END],
   ['all is drained, but the caller still waits', { emptyAt: 2, noneSince: 1, leftMs: 1 }, pull(1)],
   [

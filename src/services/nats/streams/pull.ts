@@ -4,6 +4,9 @@
  *
  * A cluster sends a message only once its delivery is replicated, so the status that ends a pull can overtake messages.
  * The pull waits for as many as that status accounts for.
+ *
+ * The broker answers a request that does not wait from its count of pending messages. That count stays too low once a
+ * `CONSUMER.INFO` has crossed the deletion of a message. Only for a request with an expiry does it look into the stream.
  */
 import { createInbox, type Msg } from '@nats-io/nats-core';
 import type { HeaderLookup } from '../../../domain/wire/entry.ts';
@@ -40,6 +43,8 @@ export interface PullRequest {
    * is one; a second request takes what is there.
    */
   readonly imported?: boolean;
+  /** Whether a pull that does not wait has the broker look into the stream before it ends as `empty`. */
+  readonly isThorough?: boolean | undefined;
   /** `reply` is in the v1 format, whichever the server uses. */
   message(message: Msg, header: HeaderLookup): void;
   end(how: PullEnd): void;
@@ -55,6 +60,8 @@ export interface Pull {
 const HEARTBEAT_MS = 4_000;
 /** How long the broker may be silent after a heartbeat was due, or after the pull should have ended. */
 const GRACE_MS = 5_000;
+/** How long the broker gets to look into the stream. It answers at once if it finds a message. */
+const LOOK_MS = 25;
 const MILLISECOND = 1_000_000;
 
 export function startPull(asked: PullRequest): Pull {
@@ -66,6 +73,7 @@ export function startPull(asked: PullRequest): Pull {
   /** Whether the request may wait at the broker. Otherwise its answers are already on their way. */
   let isWaiting = waitMs > 0;
   let isTaking = false;
+  let mayLook = asked.isThorough === true;
   const { promise: end, resolve: ended } = Promise.withResolvers<void>();
   const beats = waitMs > HEARTBEAT_MS;
   // The broker refuses a heartbeat that is longer than half of the wait.
@@ -92,8 +100,12 @@ export function startPull(asked: PullRequest): Pull {
       isWaiting = false;
       const count = Math.max(taken, batch - Number(header('Nats-Pending-Messages') || batch));
       if (isFull && count === 0 && !over) {
-        isTaking = true;
+        [isTaking, mayLook] = [true, true];
         return request({ no_wait: true });
+      }
+      if (code === 404 && taken === 0 && mayLook && !over) {
+        mayLook = false;
+        return request({ no_wait: true, expires: LOOK_MS * MILLISECOND });
       }
       due = { count, how: isFull ? 'full' : 'empty' };
       if (taken >= count) finish(due.how);
