@@ -107,6 +107,16 @@ describe.each(applications)('$name', (application) => {
     expect(await succeed('cotal inbox --confirm --as carol')).toBe('no new posts\n');
   });
 
+  if (application.name !== 'codex') {
+    it(`${name} acts as the agent of COTAL_AS, with the same entry`, async () => {
+      await configure(application, true);
+      await succeed('cotal post --to carol "who are you?" --as alice');
+      const seen = computer.model.play(application, { tool: 'channels', input: {} }, { text: 'carol' });
+      await succeed(`cotal work --as carol --limit 1 -- env COTAL_AS=carol ${turn}`);
+      expect(answersOf(seen)).toMatchObject([{ you: 'local.carol' }]);
+    });
+  }
+
   it(`${name} lets its model repeat ask, cancel and skip unattended`, async () => {
     await configure(application, true);
     const job = { to: 'carol', id: `slow-${name}` };

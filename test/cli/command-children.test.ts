@@ -100,18 +100,46 @@ it("a model's questions are children: a repeated run finds them, the tree shows 
   expect(expert.runs).toEqual(['well?', 'well?', 'slow']);
 });
 
-it('the question is a plain one outside a run, without --child, and for another agent', async () => {
-  const { user, planner, expert, env } = await running('plain');
+it('the question is a plain one outside a run, and without --child', async () => {
+  const { planner, expert, env } = await running('plain');
   expert.serve(({ message }) => (message.parent ? 'child' : 'plain'));
   const flags = ['--child'];
   for (const [{ name }, options] of [
     [planner, { flags }],
     [planner, { env }],
-    [user, { flags, env }],
   ]) {
     const { call } = await application(name, options);
     expect((await call('ask', { to: expert.name, text: 'well?' })).reply.text).toBe('plain');
   }
+});
+
+it("in a run, another agent's server refuses each tool, and the worker's own server fetches no job", async () => {
+  const { user, planner, expert, env } = await running('guarded');
+  await user.post({ to: expert.name, text: 'private' });
+  await user.post({ to: planner.name, text: 'the next job' });
+  await hasPending(planner, 2);
+  const other = await application(expert.name, { flags: ['--child'], env });
+  const to = user.name;
+  const inputs = {
+    inbox: {},
+    confirm: { receipts: ['any'] },
+    post: { to, text: 'leak' },
+    ask: { to, text: 'leak', wait_seconds: 0 },
+    cancel: { to, id: 'any' },
+    channels: {},
+    history: { channel: 'team.any' },
+    skip: { channel: 'team.any', up_to: 1 },
+  };
+  expect((await other.client.listTools()).tools.map(({ name }) => name).sort()).toEqual(Object.keys(inputs).sort());
+  for (const [tool, input] of Object.entries(inputs))
+    await expect(other.call(tool, input), tool).rejects.toThrow(`a run of the worker of local.${planner.name}`);
+
+  const own = await application(planner.name, { flags: ['--child'], env });
+  for (const addressed of [false, true]) {
+    const answer = await own.call('inbox', { addressed });
+    expect(answer).toMatchObject({ posts: [], more: false, note: expect.stringContaining('worker') });
+  }
+  expect((await planner.peek()).items.map(({ delivered }) => delivered)).toEqual([true, false]);
 });
 
 it('a question that begins while the mesh is down waits for it, and does not outlast its job', async () => {

@@ -230,6 +230,24 @@ const hasStates = (name: string, ...states: string[]) =>
 const pendingOf = async (agent) => (await agent.peek()).items.map(({ msg }) => textOf(msg));
 const skipFirst = (name: string) => api(`agents/${name}/skip`, { seq: 1, actor: 'ops', reason: 'test' });
 
+it('a direct message that its member may not read waits, until the command in the log is run', async () => {
+  const dora = await mesh.connect(await mesh.add('dora', ['hosted.dora.general']));
+  const dirk = await mesh.connect(await mesh.add('dirk', ['hosted.dora.*']));
+  for (const name of ['dora', 'dirk']) {
+    await api('agents', { name });
+    await api('dm', { to: name, text: `for ${name}` });
+  }
+  const linked = link('dora', 'dora=local.dora,dirk=local.dirk');
+  await ws.said(linked, 'local.dora may not read hosted.dora.dm');
+  await soon(async () => (await pendingOf(dirk)).includes('for dirk'), linked.stderr);
+  const [, command] = /run "(cotal .*?)"/.exec(linked.stderr()) ?? [];
+  expect(await ws.shell(command), linked.stderr()).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('.general'),
+  });
+  await soon(async () => (await pendingOf(dora)).includes('for dora'), linked.stderr);
+});
+
 it('hosted agents of one member make one job of a message, although their deliveries have different numbers', async () => {
   const bot = await mesh.connect(await mesh.add('bot', ['hosted.>']));
   for (const name of ['Sales', 'Support']) await api('agents', { name });

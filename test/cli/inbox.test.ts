@@ -1,7 +1,9 @@
 /** `cotal inbox`: when it confirms, a look, posts that others hold, and a machine whose clock is off. */
+import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Agent } from '../../src/client/client.ts';
+import { writeAtomic } from '../../src/services/local/workspace/files.ts';
 import { readAll, textOf, untilHandedOff } from '../support/agents.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -95,6 +97,32 @@ it('cotal inbox --no-confirm --follow prints durable and live posts once each, w
   expect((await looking.ended).code).toBe(0);
   expect(printed(looking.stdout()).sort()).toEqual(['1', '2', '3', 'live', 'mention']);
   expect(await agent.deliveredCount()).toBe(0);
+});
+
+it('cotal inbox --follow ends no membership when its list of channels is replaced, and obeys cotal leave', async () => {
+  const [agent, sender] = [await mesh.member('fay'), await mesh.member('to_fay')];
+  await ws.run(['channel', 'set', 'team.fay_live', '--class', 'live']);
+  for (const channel of ['team.fay_kept', 'team.fay_live']) await ws.run(['join', channel, '--as', 'fay']);
+  const following = ws.start(['inbox', '--as', 'fay', '--confirm', '--follow']);
+  onTestFinished(() => following.kill('SIGKILL'));
+  const arrives = async (channel: string, text: string) => {
+    await sender.post({ channel, text });
+    await ws.said(following, `: ${text}\n`);
+  };
+  const stateOf = async (name: string) => (await agent.memberships()).find(({ channel }) => channel === name)?.state;
+  await arrives('team.fay_kept', 'first');
+  await arrives('team.fay_live', 'live');
+
+  await ws.run(['leave', 'team.fay_live', '--as', 'fay']);
+  // As a restore does, this brings a list without the channel. The follower joins the other one in the same step.
+  const [list] = globSync(ws.file('space.KEY/agents/local.fay.*.channels.json'));
+  writeAtomic(list, readFileSync(list, 'utf8').replace('team.fay_kept', 'team.fay_other'), 0o600);
+  await until(() => stateOf('team.fay_other'), following.stderr);
+  await sender.post({ channel: 'team.fay_live', text: 'unwanted' });
+  await arrives('team.fay_other', 'second');
+  expect(await stateOf('team.fay_kept')).toBe(await stateOf('team.fay_other'));
+  await arrives('team.fay_kept', 'third');
+  expect(printed(following.stdout())).toEqual(['first', 'live', 'second', 'third']);
 });
 
 it('an agent with a fast clock does not rejoin a channel that it left from another machine', async () => {

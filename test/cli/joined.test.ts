@@ -1,10 +1,11 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { followJoined } from '../../src/cli/posts/rejoin.ts';
 import { JoinedChannels } from '../../src/services/local/workspace/joined-channels.ts';
 
 let root: string;
@@ -43,4 +44,16 @@ it('an agent’s list of joined channels keeps a rejoined channel when an outdat
   expect([...joined.read()]).toEqual([['team.a', { joinedAt: 2 }]]);
   await joined.remove('team.a', 2);
   expect([...joined.read()]).toEqual([]);
+});
+
+it('a follower stays subscribed to its channels while the folder of its workspace has another name', async () => {
+  const joined = new JoinedChannels({ root: join(root, 'project'), space: 'main' }, bob);
+  await joined.add('team.a');
+  const change = vi.fn(async () => {});
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  followJoined({ join: change, leave: change, unsubscribe: change }, joined, new Set(['team.a']), change);
+  renameSync(join(root, 'project'), join(root, 'renamed'));
+  vi.advanceTimersToNextTimer();
+  expect(change).not.toHaveBeenCalled();
 });

@@ -1,5 +1,8 @@
 /** With the defaults, a post reaches only those who may read it, and git gets no key. */
+import { readdirSync, readFileSync, truncateSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { keepLosses, readLosses } from '../../src/launcher/rebuild/losses.ts';
 import { grantAgent } from '../../src/manager/embed.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -44,6 +47,26 @@ it('history and parked read as the agent of COTAL_AS or of the run, unless anoth
   }
 }, 300_000);
 
+it('in a session or a run, job --cancel and --retry act only on the jobs of its agent', async () => {
+  for (const name of ['alma', 'bert', 'cora']) await cotal(`agent add ${name} --direct`);
+  await cotal('post --to bert mine --id j1 --as cora');
+  const alma = { COTAL_AS: 'alma' };
+  for (const line of ['job j1 --to bert --cancel', 'job j1 --cancel'])
+    expect(await cotal(line, alma, 1)).toContain('only on jobs that alma has sent');
+  await cotal('post --to alma go --as cora');
+  expect(await shell('cotal work --as alma --limit 1 -- sh -c "cotal job j1 --to bert --cancel; true"')).toContain(
+    'nothing was cancelled',
+  );
+  expect(await cotal('job j1', alma)).toContain('queued');
+
+  await shell('cotal work --as bert --limit 1 -- sh -c "exit 65"');
+  await cotal('job j1 --retry', alma, 1);
+  expect(await cotal('job j1 --retry --as cora', alma)).toContain('pending again');
+  await cotal('post --to bert hers --id j1 --as alma');
+  expect(await cotal('job j1 --cancel', alma)).toContain('of local.alma to');
+  expect(await cotal('job j1 --to bert --as cora')).toContain('queued');
+}, 300_000);
+
 it('an agent that loses a channel with unread posts is shut out until a daemon has withdrawn them', async () => {
   const { reader } = await mesh.pending('carl', [{ text: 'raises in May' }]);
   await reader.close();
@@ -70,6 +93,67 @@ it('git does not stage an exported file or a backup, and a tracked one gets the 
   expect(said.match(/move it out of the repository|git would add \S*tracked/g)).toHaveLength(3);
   expect(await shell('git add -A; git ls-files')).toBe('a [b]/xy\ntracked\n');
   expect(await shell('cat .git/info/exclude')).not.toContain('tracked');
+}, 300_000);
+
+it('git stages nothing of a hosted database, of its backup, or of the folder of hosted dev', async () => {
+  const project = join(ws.root, 'project');
+  const staged = () => shell('cd project; git add -A; git ls-files | grep -v serve.lock || true');
+  const said = await shell(`git init -q --template= project; cd project
+    cotal hosted workspace add acme --db hosted.db; cotal hosted backup hosted.backup --db hosted.db`);
+  expect(said.match(/holds private messages/g)).toHaveLength(2);
+  expect(await staged()).toBe('');
+  for (const [words, ready] of [
+    [['serve', '--db', 'served.db'], 'Nodes connect to'],
+    [['dev'], 'listening on'],
+  ]) {
+    const server = ws.start(['hosted', ...words, '--port', 0], { cwd: project });
+    try {
+      await ws.said(server, ready, 200_000);
+      expect(await staged()).toBe('');
+    } finally {
+      server.kill('SIGTERM');
+      await server.ended;
+    }
+  }
+}, 300_000);
+
+it('a backup keeps the older file of another space, of the time before a loss, and one that it cannot read', async () => {
+  await shell('git init -q --template= saved; cotal up --detach --space second --no-manager');
+  const folder = join(ws.root, 'saved');
+  const file = join(folder, 'nightly');
+  const backUp = (space: string) => cotal(`backup ${file} --space ${space}`);
+  const kept = () => readdirSync(folder).filter((name) => name.startsWith('nightly.'));
+  const keptBy = async (space: string) =>
+    readFileSync(/so it is kept as (.*)/.exec(await backUp(space))?.[1] ?? 'none');
+  await backUp('main');
+  expect(await backUp('main')).not.toContain('kept');
+  for (const space of ['second', 'main', 'second']) expect(readFileSync(file).equals(await keptBy(space))).toBe(true);
+  expect(kept()).toHaveLength(2);
+
+  const workspace = { root: ws.root, space: 'main' };
+  const lose = () => {
+    const lost = [...readLosses(workspace).lost, { part: 'CHAT_main', what: 'the history', at: Date.now() }];
+    keepLosses(workspace, { version: 1, lost });
+  };
+  lose();
+  expect(await backUp('main')).toMatch(/before the store lost data.*of another mesh or space/s);
+  lose();
+  expect(readFileSync(file).equals(await keptBy('main'))).toBe(true);
+  expect(await backUp('main')).not.toContain('kept');
+  expect(kept().filter((name) => name.includes('before-loss'))).toHaveLength(2);
+
+  truncateSync(file, 100);
+  expect(await keptBy('main')).toHaveLength(100);
+  expect(await shell('cd saved; git add -A; git ls-files')).toBe('');
+  await cotal('down delivery --space second');
+}, 300_000);
+
+it('hosted backup keeps an older file that has a workspace which the database lacks', async () => {
+  const said = await shell(`git init -q --template= hosted; cd hosted
+    add() { cotal hosted workspace add $1 --db h.db; }; save() { cotal hosted backup nightly --db h.db; }
+    add one; save; add two; save; cp nightly ../good; rm h.db; add one; save; save
+    cmp ../good nightly.other-*; git add -A; test -z "$(git ls-files)"`);
+  expect(said.match(/so it is kept as/g)).toHaveLength(1);
 }, 300_000);
 
 it('a command in a run or a session uses the space of that run or session', async () => {

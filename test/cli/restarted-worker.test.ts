@@ -209,6 +209,37 @@ it('maxDeliveries parks such a job, and its retry gets four free restarts again'
   expect(warnings()).toEqual([]);
 });
 
+/** Starts workers one after another, each of which is stopped by its handler or `onOutcome`. Returns their last outcomes. */
+async function stopEach(clerk, workers: number, how: (stop: () => void) => object): Promise<string[]> {
+  const ends = [];
+  for (let nth = 0; nth < workers; nth++) {
+    const stop = new AbortController();
+    const { run, onRest, ...options } = how(() => stop.abort());
+    const onOutcome = ({ outcome }) => (outcome === 'failed' ? onRest() : ends.push(outcome));
+    await clerk.work(run, { backoffMs: 1, ...options, onOutcome, signal: stop.signal });
+  }
+  return ends;
+}
+
+const outlasting = (stop) => ({ run: ({ signal }) => Promise.all([once(signal, 'abort'), stop()]) });
+
+it.each([
+  ['is cut short', outlasting],
+  ['fails during the drain', (stop) => ({ run: () => fail(stop()), drainMs: 60_000 })],
+])('a job whose run %s at each stop of its worker is parked at its tenth delivery', async (_, how) => {
+  const { clerk } = await office('long');
+  expect(await stopEach(clerk, 10, how)).toEqual([...Array(9).fill('returned'), 'parked']);
+  expect((await hasParked(clerk)).reason).toMatch(/10 times, and its worker was stopped|HTTP 401/);
+});
+
+it.each([
+  ['with a higher maxDeliveries', (stop) => ({ ...outlasting(stop), maxDeliveries: 20 })],
+  ['between its runs', (stop) => ({ run: () => fail(), onRest: stop, backoffMs: 50 })],
+])('a job is not parked if its workers are stopped %s', async (_, how) => {
+  const { clerk } = await office('long');
+  expect(await stopEach(clerk, 11, how)).toEqual(Array(11).fill('returned'));
+});
+
 const READERS = {
   work: (agent, signal, got) => agent.work(({ message }) => got(message), { signal, drainMs: 60_000 }),
   read: async (agent, signal, got) => {

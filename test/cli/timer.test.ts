@@ -57,18 +57,20 @@ it('a timer that cotal timer arm requests without a daemon is listed as waiting,
   await expectUnmoved();
   expect(await cotal.run(...ARM, '--at', '2200-01-31T11:00:00Z')).toMatchObject({ code: 0, stderr: '' });
 
-  // A request that changes nothing is answered with what is stored.
-  const unmoved = await cotal.run(...ARM, '--in', '1h');
-  expect([unmoved.code, unmoved.last()]).toEqual([0, { ...asked.last(), state: 'armed' }]);
-  expect(unmoved.stderr).toContain('add --generation 2');
+  const unmoved = { code: 1, stdout: expect.stringContaining('timer.unmoved') };
+  expect(await cotal.run(...ARM, '--in', '1h')).toMatchObject(unmoved);
   const moved = await cotal.run(...ARM, '--in', '1h', '--generation', '2', '--wait', '60000');
   expect(moved.stderr).not.toContain('--generation');
-  expect((await cotal.run(...ARM, '--in', '2h')).last()).toEqual(moved.last());
+  // A repeat with the same duration is answered with what is stored.
+  const repeated = await cotal.run(...ARM, '--in', '60m', '--generation', '2');
+  expect([repeated.code, repeated.last()]).toEqual([0, moved.last()]);
+  expect(await cotal.run(...ARM, '--in', '2h', '--generation', '2')).toMatchObject(unmoved);
 
   // Without a daemon, a waiting request that will change nothing does not hide the timer's time.
   await daemon.stop();
   const again = [...ARM, '--generation', '2', '--wait', '0'];
-  await cotal.run(...again, '--in', '3h');
+  expect(await cotal.run(...again, '--in', '3h')).toMatchObject(unmoved);
+  expect((await cotal.run(...again, '--in', '1h')).code).toBe(0);
   const at = new Date(moved.last().deadline).toISOString();
   const refused = await cotal.run(...again, '--at', '2202-01-31T12:00:00Z');
   expect([refused.code, refused.stdout]).toEqual([1, expect.stringContaining(at)]);

@@ -14,6 +14,7 @@ import type { ExitCode } from '../shared/failure.ts';
 import { integerIn, names, nonEmpty, unlessAddress } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
+import { ownAgentOf, readAsOwnAgent } from '../shared/own-agent.ts';
 import { answerText } from './job-answer.ts';
 import { LISTED_DEFAULT, listRequests } from './job-list.ts';
 import {
@@ -69,7 +70,10 @@ export const define: Define = (command, frame) => {
       'the agent that it was sent to; shows this job alone, or without an id lists its open jobs',
       agentNamed,
     )
-    .option('--as <name>', 'the agent that sent it (default: any of this workspace)')
+    .option(
+      '--as <name>',
+      'the agent that sent it (default: any of this workspace; for --cancel and --retry, that of COTAL_AS or of the run)',
+    )
     .option('--cancel', 'take it back, if it is queued, running, waiting or parked')
     .addOption(new Option('--retry', 'retry its parked jobs, from the bottom up').conflicts('cancel'))
     .option(
@@ -83,7 +87,7 @@ export const define: Define = (command, frame) => {
       integerIn('--limit', 1, NAMED_MAX),
     )
     .action(
-      frame.action<[id: string | undefined, options: Options]>((call, typed, options) => {
+      frame.action<[id: string | undefined, options: Options]>(async (call, typed, options) => {
         const { to, as, cancel, retry, anew, limit } = options;
         if (anew !== undefined && !retry) throw refuse('--anew needs --retry');
         if (anew?.length === 0) throw new Plane3Error('flag.empty', { name: '--anew' });
@@ -93,9 +97,15 @@ export const define: Define = (command, frame) => {
         }
         if (limit !== undefined) throw refuse('--limit is for the list of requests, which takes no id');
         const id = jobId(typed, as);
-        return to === undefined || retry ? asOperator(call, id, options) : asSender(call, id, { ...options, to });
+        const code = await (to === undefined || retry
+          ? asOperator(call, id, options)
+          : asSender(call, id, { ...options, to }));
+        if (code !== 0 && ownAgentOf(command) !== undefined)
+          call.out.remark(`• this acts only on jobs that ${as} has sent, the agent of COTAL_AS or of the run`);
+        return code;
       }),
     );
+  readAsOwnAgent(command, () => command.opts().cancel || command.opts().retry);
   command.addHelpText('after', STATES);
   examples(
     command,

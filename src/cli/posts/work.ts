@@ -63,7 +63,7 @@ export const define: Define = (command, frame) => {
     .addOption(
       new Option('--addressed', 'run only direct questions and posts that mention the agent').conflicts('onlyMine'),
     )
-    .option('--only-mine', 'run all posts except replies and those that mention only others')
+    .option('--only-mine', 'run all posts except replies and those that are only for others')
     .option('--input <form>', 'text, or json for the whole post (default: text)', oneOf('--input', INPUTS))
     .addOption(
       new Option('--data', "stdin is the post's data as JSON; with --reply, stdout is sent as data").conflicts('input'),
@@ -76,7 +76,7 @@ export const define: Define = (command, frame) => {
     .option('--max-hops <n>', 'longest chain of replies between workers (default: 8)', integerIn('--max-hops', 1))
     .option(
       '--max-deliveries <n>',
-      'park a post that workers have taken this often without finishing it (default: never)',
+      'park a post that workers have taken this often without finishing it (default: only if a stop cuts its run short, from the tenth time on)',
       integerIn('--max-deliveries', 1),
     )
     .option(

@@ -1,4 +1,5 @@
 /** Copies the database while it may be served. `cp` would miss what is still in its write-ahead log. */
+import { hash } from 'node:crypto';
 import { existsSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -8,10 +9,10 @@ import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/workspa
 
 /**
  * The file appears when it is complete and on disk. It replaces only a backup or an empty file, and follows links.
- * @returns the number of messages in it
+ * @returns the number of messages in it, and the second name of an older backup that was kept
  * @throws Plane3Error `storage.open`, `backup.failed`
  */
-export function backUpDatabase(db: string, file: string): number {
+export function backUpDatabase(db: string, file: string): { messages: number; kept: string | undefined } {
   const database = openAsItIs(db);
   let fresh: string | undefined;
   try {
@@ -21,9 +22,10 @@ export function backUpDatabase(db: string, file: string): number {
     writeFileSync(fresh, '', { flag: 'wx', mode: SECRET_FILE });
     database.prepare('VACUUM INTO ?').run(fresh);
     const messages = valueIn(fresh, 'SELECT count(*) AS value FROM messages');
+    const kept = keepIfIrreplaceable(path, fresh);
     renameSync(fresh, path);
     syncFolders(dirname(path), dirname(path));
-    return Number(messages);
+    return { messages: Number(messages), kept };
   } catch (error) {
     if (fresh !== undefined && existsSync(fresh)) rmSync(fresh);
     throw new Plane3Error('backup.failed', { path: file, reason: messageOf(error) });
@@ -31,6 +33,20 @@ export function backUpDatabase(db: string, file: string): number {
     database.close();
   }
 }
+
+/** Renames an older backup that has workspaces which the new one lacks. The same workspaces always lead to the same name. */
+function keepIfIrreplaceable(path: string, fresh: string): string | undefined {
+  if (!existsSync(path) || statSync(path).size === 0) return undefined;
+  const saved = new Set(workspacesIn(fresh));
+  const lacking = workspacesIn(path).filter((id) => !saved.has(id));
+  if (lacking.length === 0) return undefined;
+  const kept = `${path}.other-${hash('sha256', lacking.sort().join()).slice(0, 12)}`;
+  renameSync(path, kept);
+  return kept;
+}
+
+const workspacesIn = (file: string): string[] =>
+  JSON.parse(String(valueIn(file, 'SELECT json_group_array(id) AS value FROM workspaces')));
 
 /** A database that was ever served has a write-ahead log, and a backup has none. */
 function isReplaceable(path: string): boolean {

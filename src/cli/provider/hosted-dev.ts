@@ -2,10 +2,11 @@
  * `cotal hosted dev`: runs the real Worker in a local workerd, and keeps its databases in a directory. Needs wrangler.
  */
 import { resolve } from 'node:path';
-import { devHosted } from '../../provider/server/dev.ts';
+import { devData, devHosted } from '../../provider/server/dev.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { portOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
+import { keepPrivate, MESSAGES } from '../shared/private-files.ts';
 
 interface Flags {
   readonly port: number;
@@ -30,6 +31,7 @@ export const define: Define = (command, frame) => {
             else call.out.remark(`  ${line}`);
           },
         });
+        keepPrivate(call.out, [devData(persistTo)], MESSAGES);
         stopped.addEventListener('abort', () => server.stop());
         if (stopped.aborted) server.stop();
         const code = await server.ended;

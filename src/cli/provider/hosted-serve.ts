@@ -1,12 +1,14 @@
 /** `cotal hosted serve`: runs the provider plane in this process with a single SQLite file, without Cloudflare. */
 import type { Watch } from '../../inspector/watch.ts';
 import { serveHosted } from '../../provider/server/serve.ts';
+import { targetOf } from '../../services/local/workspace/files.ts';
 import { rateBound } from '../../services/log/rate-bound.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { listenHost, nonEmpty, portOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
+import { keepPrivate, MESSAGES } from '../shared/private-files.ts';
 import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
 import { lockDatabase } from './database-lock.ts';
 
@@ -16,6 +18,9 @@ interface Flags {
   readonly port: number;
   readonly inspect?: number | true;
 }
+
+/** SQLite keeps the latest changes in further files, beside the target of a link. */
+const sqliteFiles = (db: string): string[] => ['', '-wal', '-shm'].map((suffix) => targetOf(db) + suffix);
 
 /** Peers decide how many warnings there are. Whoever asks for their records gets them all. */
 function serverJournal(): Journal {
@@ -50,6 +55,7 @@ export const define: Define = (command, frame) => {
           journal,
           look: (step) => watch?.hand(step),
         });
+        keepPrivate(call.out, sqliteFiles(db), MESSAGES);
         // Start the inspector only now, so that a server that fails to start opens no port and does not replace the
         // address of a running one.
         if (workspace !== undefined) watch = await watched({ ...workspace, what: 'hosted', journal, inspect });

@@ -1,10 +1,11 @@
 /** `cotal hosted workspace add`: adds a workspace and prints its key, which cannot be shown again. */
 import { resolve } from 'node:path';
-import { addDevWorkspace, emitWorkspace } from '../../provider/server/dev.ts';
+import { addDevWorkspace, devData, emitWorkspace } from '../../provider/server/dev.ts';
 import { addHostedWorkspace } from '../../provider/server/serve.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
+import { keepPrivate, MESSAGES } from '../shared/private-files.ts';
 import { type DatabaseFlags, databaseOptions, keyLines, oneDatabase } from './hosted-workspace.ts';
 
 export const define: Define = (command, frame) => {
@@ -28,6 +29,8 @@ export const define: Define = (command, frame) => {
                 say: (line) => call.out.remark(`  ${line}`),
               })
             : await addHostedWorkspace({ db, name });
+        // Git cannot ignore the database once it has been added, even while it was empty.
+        keepPrivate(call.out, [db ?? devData(persistTo ?? '')], MESSAGES);
         call.out.answer({ name, ...made }, `✓ added workspace ${name} (${made.id})\n${keyLines(made.key)}`);
         return 0;
       }),

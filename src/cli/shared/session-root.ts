@@ -12,7 +12,7 @@ import { nearestRoot } from '../../services/local/workspace/workspace.ts';
 const always = (): boolean => true;
 
 /** The operator's commands that change a mesh or write out its keys, and the options with which they do. */
-const CHANGES: Readonly<Record<string, (options: OptionValues) => unknown>> = {
+const CHANGES: Readonly<Record<string, (options: OptionValues, command: Command) => unknown>> = {
   up: always,
   down: always,
   doctor: ({ fix }) => fix,
@@ -23,7 +23,7 @@ const CHANGES: Readonly<Record<string, (options: OptionValues) => unknown>> = {
   'agent resign': always,
   'agent retire': always,
   'channel set': always,
-  job: ({ retry, cancel, as }) => retry || (cancel && as === undefined),
+  job: ({ retry, cancel }, command) => retry || (cancel && command.getOptionValueSource('as') !== 'cli'),
   parked: ({ retry, drop }) => retry ?? drop,
   'timer arm': always,
   purge: ({ yes }) => yes,
@@ -60,7 +60,7 @@ export function checkSessionRoot(command: Command): string | undefined {
       ? began !== undefined && join(process.cwd(), sep).startsWith(join(began, sep))
       : realFolder(nearest) === realFolder(root);
   if (isMeant) return undefined;
-  if (CHANGES[wordsOf(command).join(' ')]?.(command.opts())) {
+  if (CHANGES[wordsOf(command).join(' ')]?.(command.opts(), command)) {
     throw new Plane3Error('session.elsewhere', { root, directory: nearest ?? process.cwd() });
   }
   // A command that takes its agent from the session also means the session's mesh.

@@ -165,6 +165,12 @@ export class Memberships {
     if (open > 0 && generation >= open) actor?.send({ type: 'membership.closed', generation });
   }
 
+  /** Ends this client's subscription. Unlike `leave`, it sends nothing to the daemon, so the membership stays as it is there. */
+  unsubscribe(channel: string): void {
+    const actor = this.#actors.get(channel);
+    actor?.send({ type: 'membership.closed', generation: actor.getSnapshot().context.backstop.closed });
+  }
+
   #follow(channel: string, actor: Membership): void {
     this.#actors.set(channel, actor);
     let told = lasting({ channel, state: 'left' });

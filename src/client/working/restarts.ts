@@ -1,6 +1,6 @@
 /**
  * Slows down a job that keeps stopping its worker, as when its handler asks for a restart. Each worker counts attempts anew,
- * so the next worker would otherwise run that job again at once, without end, and no later job would get a turn.
+ * so the next worker would otherwise run that job again at once, and no later job would get a turn.
  */
 import { backOff } from '../../domain/pacing.ts';
 import { rateBound } from '../../services/log/rate-bound.ts';

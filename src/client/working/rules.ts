@@ -23,12 +23,15 @@ export interface WorkRules {
   readonly graceMs: number;
   /** The maximum length of a chain in which workers reply to each other's replies. Default: 8. */
   readonly maxHops: number;
-  /** A post is parked once it has been delivered this many times without any worker finishing it. Default: no limit. */
+  /**
+   * A post is parked once it has been delivered this many times without any worker finishing it. Default: no limit, but from
+   * its tenth delivery on, a post is parked if the worker is stopped during its run.
+   */
   readonly maxDeliveries: number;
   /** The worker ends after this many posts. Default: no limit. */
   readonly limit: number;
   /**
-   * If true, the worker skips replies, and posts that mention only other agents: it confirms them without a run. Default: false.
+   * If true, the worker skips replies, and posts that are only for other agents: it confirms them without a run. Default: false.
    */
   readonly onlyMine: boolean;
   /**

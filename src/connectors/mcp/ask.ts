@@ -118,9 +118,7 @@ export class McpAsk {
     const warnings: string[] = [];
     const asking = async (agent: Agent): Promise<Omit<Answer, 'id'>> => {
       let warned: Promise<unknown> | undefined;
-      const whyNoChild = 'to' in request ? this.#children?.whyNot(agent) : undefined;
-      if (whyNoChild !== undefined) warnings.push(whyNoChild);
-      const children = 'to' in request && whyNoChild === undefined ? this.#children : undefined;
+      const children = 'to' in request ? this.#children : undefined;
       /** A child's id derives from its step and its text, so one that an earlier run has asked has this text. */
       const keepChildId = (childId: string): boolean => {
         if (children === undefined || childId === memory.step) return false;

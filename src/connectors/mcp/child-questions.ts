@@ -3,7 +3,6 @@ import type { Agent, ChildOptions, ChildRequest, Message } from '../../client/cl
 import { digestOf, type Parent } from '../../client/working/parent.ts';
 import { childMentionsIn } from '../../domain/client/mentions.ts';
 import { agentNamed, nameOf } from '../../domain/client/thread.ts';
-import { memberKey } from '../../domain/names.ts';
 
 export class ChildQuestions {
   readonly #parent: Parent;
@@ -20,12 +19,6 @@ export class ChildQuestions {
     const count = (this.#counts.get(content) ?? 0) + 1;
     this.#counts.set(content, count);
     return `question ${count}`;
-  }
-
-  /** An application has one entry for all its runs, also for those of other agents' workers. */
-  whyNot({ member }: Agent): string | undefined {
-    if (memberKey(member) === this.#parent.member) return undefined;
-    return `this question is no child job: the run is one of ${this.#parent.link.above.at(-1)}, and you are another agent`;
   }
 
   ask(agent: Agent, request: ChildRequest, options: ChildOptions): Promise<Message> {

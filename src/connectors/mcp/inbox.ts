@@ -52,6 +52,14 @@ export const explicitInboxTool = {
   }),
 };
 
+/** The answer in a worker's run. Fetching the worker's next jobs would use up their deliveries. */
+export const inboxOfRun = async ({ principal }: Agent): Promise<Answer> => ({
+  you: principal,
+  posts: [],
+  more: false,
+  note: 'Nothing was fetched: you run as a worker, which gets your posts and starts a run for each. Go on with your present job.',
+});
+
 interface ToolCall {
   readonly id: RequestId;
   readonly signal: AbortSignal;

@@ -175,6 +175,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   untilPage: 'name',
   size: 'name',
   isWhole: 'name',
+  isLastChance: 'name',
   isSibling: 'name',
   isClosing: 'name',
   isDraining: 'name',

@@ -49,6 +49,8 @@ const timerSchema = z.object({
   generation: z.int().min(1),
   /** Milliseconds since the epoch. If it has passed, the timer fires at once. */
   deadline: z.int().min(0).max(LATEST_DEADLINE_MS),
+  /** The duration that was asked for, by which a repeat is known. Null if a time was asked for, and absent if unknown. */
+  delayMs: z.number().nullish().catch(undefined),
 });
 export type Timer = z.infer<typeof timerSchema>;
 

@@ -48,10 +48,14 @@ export interface ArchiveWriter {
   append(data: Uint8Array): void;
 }
 
-/** The file appears when it is complete and on disk. It replaces only a backup or an empty file, and follows links. */
+/**
+ * The file appears when it is complete and on disk. It replaces only a backup or an empty file, and follows links.
+ * @param beforeReplacing Called with the file's final path once the new backup is complete.
+ */
 export async function writeArchive(
   named: string,
   fill: (writer: ArchiveWriter) => Promise<Manifest>,
+  beforeReplacing?: (path: string, manifest: Manifest) => void,
 ): Promise<Manifest> {
   const path = targetOf(named);
   if (existsSync(path) && !beginsAsBackup(path)) throw new Error('it exists and is not a backup');
@@ -73,6 +77,7 @@ export async function writeArchive(
     writer.append(Buffer.concat([Buffer.from(JSON.stringify(manifest)), offset]));
     writeFileSync(file, hash.digest());
     fsyncSync(file);
+    beforeReplacing?.(path, manifest);
     renameSync(fresh, path);
     syncFolders(dirname(path), dirname(path));
     return manifest;
@@ -123,6 +128,15 @@ export async function* backupChunks(source: AsyncIterable<Buffer>, name: string)
 /** Is told a step, and which fraction of the whole is done. */
 export type ShowProgress = (step: string, done: number) => void;
 
+/** Reads only the end of the file, and does not check its hash. @throws if it finds no manifest that it knows. */
+export function readManifest(path: string): Manifest {
+  const end = statSync(path).size - HASH_BYTES - OFFSET_BYTES;
+  const offset = Number(bytesOf(path, end, end + OFFSET_BYTES).readBigUInt64BE());
+  const manifest = shaped(manifestSchema, readJson(bytesOf(path, offset, end)));
+  if (manifest === undefined) throw new Error('this version of plane3 does not know its format');
+  return manifest;
+}
+
 /** Checks every byte of the file. @throws Plane3Error `restore.file` */
 export function readArchive(path: string, progress: ShowProgress, name = path): Manifest {
   try {
@@ -132,9 +146,7 @@ export function readArchive(path: string, progress: ShowProgress, name = path): 
     const hash = createHash('sha256');
     for (const chunk of chunksOf(path, 0, end, (at) => progress('checking the backup', at / end))) hash.update(chunk);
     if (!hash.digest().equals(bytesOf(path, end, end + HASH_BYTES))) throw new Error('it is truncated or damaged');
-    const offset = Number(bytesOf(path, end - OFFSET_BYTES, end).readBigUInt64BE());
-    const manifest = shaped(manifestSchema, readJson(bytesOf(path, offset, end - OFFSET_BYTES)));
-    if (manifest === undefined) throw new Error('this version of plane3 does not know its format');
+    const manifest = readManifest(path);
     const odd = manifest.streams.find(({ config }) => !STREAM_NAME.test(config.name));
     if (odd) throw new Error(`${JSON.stringify(odd.config.name)} is no name of a stream`);
     return manifest;

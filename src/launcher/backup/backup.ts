@@ -20,6 +20,7 @@ import { must, type Store, type StoreAccess, withStore } from '../rebuild/store.
 import { type BackupLink, withBackupLink } from './access.ts';
 import { type ArchiveWriter, type Manifest, type SavedStream, type ShowProgress, writeArchive } from './archive.ts';
 import { readMoved } from './moved.ts';
+import { type KeptBackup, keepOlderBackups } from './older-backup.ts';
 import { filesOf, readRestoring, settingsOf } from './workspace.ts';
 
 export interface BackupOptions extends StoreAccess {
@@ -28,6 +29,8 @@ export interface BackupOptions extends StoreAccess {
   readonly progress: ShowProgress;
   /** Called just before INBOX is saved. A confirmed entry that it leaves there is handed off again after a restore. */
   removeConfirmed?(): Promise<void>;
+  /** Called for each older backup that was renamed instead of replaced. */
+  onKept?(kept: KeptBackup): void;
 }
 
 /** A writer that has not moved for this long is not waited for. */
@@ -42,21 +45,24 @@ const UNREPEATABLE_HEADER = /^Nats-(Expected-|Batch-|Msg-Id|Scheduler|Schedule-N
 export async function backUp(options: BackupOptions): Promise<Manifest> {
   const { path, root } = options;
   const workspace = { root, space: options.keys.space.space };
+  const fill = async (writer: ArchiveWriter): Promise<Manifest> => {
+    const head = {
+      version: 2,
+      space: workspace.space,
+      startedAt: new Date().toISOString(),
+      settings: settingsOf(workspace),
+    } as const;
+    const floor = await withStore(options, async (store) => {
+      if (readLosses(workspace).rebuilding || readRestoring(workspace) || (await emptiedStreams(store)).length > 0) {
+        throw new Error('the store is incomplete; "cotal up --detach" completes it');
+      }
+      return awaitWriter(store, options.progress);
+    });
+    return { ...head, floor, ...(await withBackupLink(options, (link) => save(options, link, writer))) };
+  };
   try {
-    return await writeArchive(path, async (writer) => {
-      const head = {
-        version: 2,
-        space: workspace.space,
-        startedAt: new Date().toISOString(),
-        settings: settingsOf(workspace),
-      } as const;
-      const floor = await withStore(options, async (store) => {
-        if (readLosses(workspace).rebuilding || readRestoring(workspace) || (await emptiedStreams(store)).length > 0) {
-          throw new Error('the store is incomplete; "cotal up --detach" completes it');
-        }
-        return awaitWriter(store, options.progress);
-      });
-      return { ...head, floor, ...(await withBackupLink(options, (link) => save(options, link, writer))) };
+    return await writeArchive(path, fill, (target, manifest) => {
+      for (const kept of keepOlderBackups(target, root, manifest)) options.onKept?.(kept);
     });
   } catch (error) {
     if (error instanceof Plane3Error && error.code !== 'up.store-unread') throw error;

@@ -14,6 +14,7 @@
  *   J8  a run, or the wait for the next one, ends when its post is no longer pending, and nothing follows from it
  *   J9  a drain starts no run. The one that has begun may finish, and is not counted if it fails
  *   J10 a run that waits for a child is ended, and its job is set aside. That is no failure, and costs no pause
+ *   J11 a post that has come too often is parked instead of given back, if a drain or a stop ends its run in failure
  */
 import { and, assign, not, or, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
@@ -26,8 +27,10 @@ export type Withdrawn = { type: 'post.withdrawn' };
 /** `isSibling`: another child of the post's request is among the failures of the streak. */
 type Taken = { type: 'post.taken'; isSibling?: boolean };
 export type TakeFact = Taken | { type: 'limit.reached' };
+/** `isLastChance`: the post has come so often that it does not go back after an unfinished run. */
+type Due = { type: 'post.due'; isLastChance?: boolean };
 export type CheckFact =
-  | { type: 'post.due' }
+  | Due
   | { type: 'post.answered' }
   /** The post has come again after an outage, so another worker may be about to settle it. */
   | { type: 'post.contested' }
@@ -91,6 +94,8 @@ export interface WorkerContext extends WorkerInput {
   readonly streak: number;
   /** The streak has counted the request of this post already. */
   readonly isSibling: boolean;
+  /** The post is parked if the worker is stopped during its run. */
+  readonly isLastChance: boolean;
   /** Why the run is ended. */
   readonly cause: EndCause | null;
   /** The wait that the last run has asked for. */
@@ -144,6 +149,7 @@ const worker = setup({
     keepDraining: assign({ isClosing: true, isDraining: true }),
     keepStopping: assign({ isClosing: true, isDraining: true, isStopping: true }),
     keepSibling: assign((_, { isSibling = false }: Taken) => ({ isSibling })),
+    keepChance: assign((_, { isLastChance = false }: Due) => ({ isLastChance })),
     keepCause: assign((_, { cause }: Pick<WorkerContext, 'cause'>) => ({ cause })),
     keepDelay: assign((_, { delayMs }: Deferred) => ({ delayMs: delayMs ?? null })),
     forgetDelay: assign({ delayMs: null }),
@@ -151,7 +157,7 @@ const worker = setup({
     countRetry: assign(({ context }) => ({ retries: context.retries + 1 })),
     countFailedPost: assign(({ context }) => ({ streak: context.streak + (context.isSibling ? 0 : 1) })),
     forgetStreak: assign({ streak: 0 }),
-    forgetRuns: assign({ failures: 0, retries: 0, cause: null, delayMs: null, isSibling: false }),
+    forgetRuns: assign({ failures: 0, retries: 0, cause: null, delayMs: null, isSibling: false, isLastChance: false }),
     reportFailedPost: () => {},
     reportConfirmed: () => {},
     tellRest: (_, _rest: { waitMs: number; isPause: boolean }) => {},
@@ -166,6 +172,7 @@ const worker = setup({
     hasRunInVain: ({ context }) => context.cause !== null && context.cause !== 'suspension',
     isSuspended: ({ context }) => context.cause === 'suspension',
     isUnfit: ({ context }) => context.cause === 'rejection' || context.cause === 'overflow',
+    isLastChance: ({ context }) => context.isLastChance,
     isWithdrawn: ({ context }) => context.cause === 'withdrawal',
     isDeferred: ({ context }) => context.cause === 'deferral',
   },
@@ -204,6 +211,7 @@ export const workerMachine = worker.createMachine({
     retries: 0,
     streak: 0,
     isSibling: false,
+    isLastChance: false,
     cause: null,
     delayMs: null,
     isClosing: false,
@@ -241,7 +249,10 @@ export const workerMachine = worker.createMachine({
         giveUp,
       ),
       on: {
-        'post.due': [{ guard: not('isDraining'), target: 'Running' }, { target: 'Releasing' }],
+        'post.due': [
+          { guard: not('isDraining'), target: 'Running', actions: { type: 'keepChance', params: fact } },
+          { target: 'Releasing' },
+        ],
         'post.answered': 'Confirming',
         'post.contested': [{ guard: not('isDraining'), target: 'Yielding' }, { target: 'Releasing' }],
         'post.exhausted': 'Parking',
@@ -300,6 +311,7 @@ export const workerMachine = worker.createMachine({
         'run.gone': [
           { guard: 'isUnfit', target: 'Parking' },
           { guard: 'isSuspended', target: 'Suspending' },
+          { guard: and(['isDraining', 'isLastChance', not('isWithdrawn'), not('isDeferred')]), target: 'Parking' },
           { guard: or(['isWithdrawn', 'isDraining']), target: 'Releasing' },
           { guard: 'isDeferred', target: 'Resting' },
           { target: 'Failed' },

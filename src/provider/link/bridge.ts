@@ -13,7 +13,8 @@
  *   G4  A delivery that can never become an entry, or that the member may not read although it may read others of this
  *       node, is skipped: the server records that, and only then it is acknowledged. Otherwise it would block everything
  *       behind it. Of a server that keeps no such record, only the log tells.
- *   G5  While the member may read nothing of this node, its deliveries wait.
+ *   G5  While the member may read nothing of this node, its deliveries wait. So they do behind a direct message that it
+ *       may not read.
  *   G6  An entry that was lost with INBOX or with its end is not settled (`witnesses.ts`). Unless a rebuild has brought
  *       it back, it is stored again.
  *   G7  If the server's cursor has passed a delivery that the member has not confirmed, its entry is withdrawn. That

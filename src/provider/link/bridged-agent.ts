@@ -158,7 +158,10 @@ export class BridgedAgent {
     const channel = bridgedChannel(first.payload, node);
     const verdict = bridgeVerdict(to.grant, channel, node);
     const forbidden = { kind: 'unfit', why: `${principalOf(to.member)} may not read ${channel}` } as const;
-    if (verdict === 'wait') throw new Error(forbidden.why);
+    if (verdict === 'wait') {
+      const mend = `cotal agent grant ${principalOf(to.member)} --add-read ${channel} --space ${this.#services.space}`;
+      throw new Error(`${forbidden.why} (to allow it, run "${mend}")`);
+    }
     const outcome = verdict === 'drop' ? forbidden : answered(await this.#entries.store(this.#batchOf(due, to), to));
     if (outcome.kind === 'unfit') {
       await this.#skip(first, outcome.why);

@@ -17,6 +17,9 @@ const CONFIG = join(WORKER, 'wrangler.jsonc');
 /** Only a checkout has it. It installs wrangler at the first use. */
 const BOOTSTRAP = join(import.meta.dirname, '..', '..', '..', 'scripts', 'bootstrap.mjs');
 
+/** The folder in which wrangler keeps the data. `persistTo` itself may be any folder of the user. */
+export const devData = (persistTo: string): string => join(persistTo, 'v3');
+
 export interface DevOptions {
   /** 0 picks a free port, which wrangler prints. */
   readonly port: number;

@@ -27,6 +27,8 @@ const hasFailed = (step: WorkerStep): boolean =>
   hasEnded(step, 'failure', 'timeout') && !step.before.context.isDraining;
 const isDeferred = (step: WorkerStep): boolean => hasEnded(step, 'deferral') && !step.before.context.isDraining;
 const isUnfit = (step: WorkerStep): boolean => hasEnded(step, 'rejection', 'overflow');
+const isCutShort = (step: WorkerStep): boolean =>
+  hasEnded(step, 'stop', 'failure', 'timeout') && step.before.context.isDraining && step.before.context.isLastChance;
 const CAUSES = {
   'run.failed': 'failure',
   'run.overdue': 'timeout',
@@ -59,7 +61,10 @@ export const samples = samplesOf(workerMachine, {
   events: facts('limit.reached', 'drain.requested', 'stop.requested'),
   answers: {
     takePost: [...facts('post.taken', 'limit.reached'), { type: 'post.taken', isSibling: true }],
-    checkPost: facts('post.due', 'post.answered', 'post.contested', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
+    checkPost: [
+      ...facts('post.due', 'post.answered', 'post.contested', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
+      { type: 'post.due', isLastChance: true },
+    ],
     runPost: [
       ...facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed', 'run.suspended'),
       { type: 'run.deferred', delayMs: DELAY_MS },
@@ -74,16 +79,28 @@ export const samples = samplesOf(workerMachine, {
     suspendPost: facts('post.settled', 'mesh.stalled'),
     releasePost: facts('post.released'),
   },
-  abstractContext: ({ failures, streak, isSibling, cause, delayMs, isClosing, isDraining, isStopping }) => ({
+  abstractContext: ({
+    failures,
+    streak,
+    isSibling,
+    isLastChance,
+    cause,
+    delayMs,
+    isClosing,
+    isDraining,
+    isStopping,
+  }) => ({
     failures,
     streak: Math.min(streak, 3),
     isSibling,
+    isLastChance,
     cause,
     delayMs,
     isClosing,
     isDraining,
     isStopping,
   }),
+  limit: 400_000,
   happyPath: [
     'Waiting',
     'Checking.Asking',
@@ -141,6 +158,7 @@ export const samples = samplesOf(workerMachine, {
           (before.context.isDraining &&
             step.received('post.due', 'post.contested', 'run.gone') &&
             !isUnfit(step) &&
+            !isCutShort(step) &&
             !hasEnded(step, 'suspension')) ||
           (before.context.isStopping && step.received('mesh.stalled'));
         return starts(step, 'releasePost') === isDue || 'a later post overtakes it, or it is kept for ever';
@@ -178,7 +196,7 @@ export const samples = samplesOf(workerMachine, {
       when: isFirstAsk,
       holds: (step) =>
         starts(step, 'parkPost') ===
-          (isSpent(step) || isUnfit(step) || step.received('reply.unfit', 'post.exhausted')) ||
+          (isSpent(step) || isUnfit(step) || isCutShort(step) || step.received('reply.unfit', 'post.exhausted')) ||
         'it is parked too early, or blocks the others',
     },
     {
@@ -327,6 +345,12 @@ export const samples = samplesOf(workerMachine, {
         step.after.context.isDraining ===
           (step.before.context.isDraining || isDrain(step) || step.after.context.isStopping) ||
         'it drains without a reason, or not at all',
+    },
+    {
+      clause: 'J11',
+      says: 'a run is the last chance of its post only if the check before that run has said so',
+      when: (step) => starts(step, 'runPost'),
+      holds: ({ after, fact }) => after.context.isLastChance === (fact.isLastChance ?? false) || 'it is misjudged',
     },
   ],
 });

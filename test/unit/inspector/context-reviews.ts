@@ -126,6 +126,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   worker: {
     shown: [
       ...['attempts', 'graceMs', 'backOffMs', 'pauseMs'],
+      'isLastChance',
       ...['failures', 'retries', 'streak', 'isSibling', 'cause', 'delayMs', 'isClosing', 'isDraining', 'isStopping'],
     ],
   },

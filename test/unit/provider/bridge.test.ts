@@ -674,7 +674,7 @@ describe('the bridge that stores provider plane messages as entries for local me
       () => confirmed,
     );
     expect(told.map(({ event, facts }) => [event, facts.why])).toEqual([
-      ['link.bridge-held-up', 'local.ann may not read hosted.n1.dm'],
+      ['link.bridge-held-up', expect.stringMatching(/^local.ann may not read hosted.n1.dm .*--add-read hosted.n1.dm/)],
     ]);
     space.read = ['hosted.>'];
     await until(
@@ -688,12 +688,12 @@ describe('the bridge that stores provider plane messages as entries for local me
     const space = new Space();
     space.read = ['hosted.n1.general'];
     const bridge = bridgeTo(space);
-    bridge.take(deliver(1));
+    bridge.take({ ...deliver(1), payload: { type: 'message', data: { channel: 'other', text: 'x' } } });
     bridge.take({ ...deliver(2), payload: { type: 'message', data: { channel: 'general', text: 'x' } } });
     await until(() => bridge.owed === 1, 'the second one is stored');
     expect([confirmed, [...space.entries.values()]]).toEqual([[1], ['m2']]);
     expect(told).toMatchObject([
-      { event: 'link.bridge-unfit', facts: { seq: 1, why: 'local.ann may not read hosted.n1.dm' } },
+      { event: 'link.bridge-unfit', facts: { seq: 1, why: 'local.ann may not read hosted.n1.other' } },
     ]);
   });
 

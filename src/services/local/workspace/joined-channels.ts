@@ -1,4 +1,5 @@
 /** Remembers which channels an agent joined with the command line. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { channelSchema, type Member, memberKey } from '../../../domain/names.ts';
@@ -38,6 +39,10 @@ export class JoinedChannels {
   constructor(workspace: { root: string; space: string }, member: Member) {
     this.#path = agentCredsPath(workspace, memberKey(member)).replace(/creds$/, 'channels.json');
     this.#isOptional = workspace.root === exportedRoot();
+  }
+
+  get exists(): boolean {
+    return existsSync(this.#path);
   }
 
   read(): Map<string, Join> {
