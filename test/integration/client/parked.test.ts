@@ -29,6 +29,17 @@ async function parkedOf(agent: Agent) {
   return items;
 }
 
+it('the inspector’s ranking counts a waiting job, and needs no look at its agent', async () => {
+  const { daemon, bob, post } = await start();
+  await post('waits');
+  for await (const job of bob.read({ follow: true })) {
+    await job.park('it waits for ann', { waitsFor: { to: 'ann', id: `child-${'0'.repeat(24)}` } });
+    break;
+  }
+  await until(async () => (await daemon.exhibit.owed())?.entries === 0, 'a waiting job counts as pending');
+  expect(await daemon.exhibit.ranking('bob')).toMatchObject({ needLook: 0, members: [{ pending: 0, waitingJobs: 1 }] });
+});
+
 it('parked posts block nothing even beyond the window size, do not count as pending, and survive a daemon restart', async () => {
   const { daemon, bob, post } = await start();
   await Promise.all(Array.from({ length: 260 }, (_, n) => post(`${n}`)));
