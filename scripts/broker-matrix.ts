@@ -2,7 +2,7 @@
  * Runs the integration tests on the default nats-server and on each binary in NATS_SERVERS, a list like PATH. Prints one
  * line for each. Exits 1 if a test failed or a server was not available. Arguments are passed to vitest.
  *
- *   NATS_SERVERS=./nats-server-2.12 npm run probe -- broker-matrix test/integration/nats/provision.test.ts
+ *   NATS_SERVERS=./nats-server-2.15.3 npm run probe -- broker-matrix test/integration/nats/provision.test.ts
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

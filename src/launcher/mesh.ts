@@ -17,13 +17,14 @@ import {
   refuseUnfitOptions,
 } from '../domain/launcher/mesh-settings.ts';
 import { isSame, type RecordedIdentity } from '../domain/launcher/process-record.ts';
-import { riskOfServer } from '../domain/launcher/versions.ts';
+import { refuseOldServer } from '../domain/launcher/versions.ts';
 import type { StartFact } from '../machines/launcher/launcher.machine.ts';
 import type { Credential } from '../services/credential.ts';
 import { keepCertificateValid } from '../services/keys/bind-certificate.ts';
 import { advertisedAddresses, saveAdvertised } from '../services/local/broker/advertised.ts';
 import { brokerLog, portsOf, startBroker, startError } from '../services/local/broker/broker.ts';
 import type { BrokerTls } from '../services/local/broker/broker-config.ts';
+import { refuseDeniedStore } from '../services/local/broker/broker-owner.ts';
 import { findMesh, recordMeshLocked } from '../services/local/broker/mesh-registry.ts';
 import { cotalHome, findNatsServer } from '../services/local/broker/nats-binary.ts';
 import { readSettings, saveSettings, trustOf } from '../services/local/broker/saved-settings.ts';
@@ -44,6 +45,7 @@ import { inspectProcess, startOf } from '../services/local/processes/processes.t
 import { isDenied } from '../services/local/workspace/files.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
+import { greetingOf, infoOf } from '../services/nats/connection/greeting.ts';
 import { repeated } from '../services/nats/connection/retry.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
@@ -138,6 +140,7 @@ export class Mesh {
     checkOwnCertificate(settings);
     if (settings.servers !== undefined) this.#options.progress('asking the servers');
     this.#settings = settings.servers ? await admitServers({ root, space: this.#space, settings }) : settings;
+    if (settings.servers === undefined) await this.#refuseOldBroker();
     // Remove old stop marks. A mark that appears from now on means that somebody wants to stop this mesh.
     for (const what of ['delivery', 'manager', 'broker'] as const) clearStopped({ root, what, space: this.#space });
     if (planned.settings.mode === 'auth') this.#keys = await meshKeys({ root, space: this.#space, create: true });
@@ -193,6 +196,7 @@ export class Mesh {
 
   async startBroker(signal: AbortSignal, port = this.#firstPort()): Promise<StartFact> {
     const { root, progress } = this.#options;
+    refuseDeniedStore(root);
     progress('looking for nats-server');
     const binary = await findNatsServer({ progress });
     const { host, durability, tls, certificate } = this.settings;
@@ -233,7 +237,6 @@ export class Mesh {
     });
     switch (outcome.kind) {
       case 'started': {
-        this.#warnIfOld(binary.version);
         this.#url = this.#reachable(outcome.url);
         this.#process = outcome.child;
         this.#settings = { ...this.settings, port: Number(new URL(outcome.url).port) };
@@ -364,12 +367,18 @@ export class Mesh {
   }
 
   async #answered(): Promise<void> {
-    await this.#over(await this.#provisioner(), async ({ info }) => this.#warnIfOld(info?.version));
+    await this.#over(await this.#provisioner(), async ({ info }) => refuseOldServer(this.#url, info));
   }
 
-  #warnIfOld(version: string | undefined): void {
-    const risk = riskOfServer(version);
-    if (risk !== undefined) this.#options.journal.tell('up.old-broker', { risk });
+  /** Checks the workspace's running broker, or else the one that COTAL_NATS_SERVER names, before anything is changed. */
+  async #refuseOldBroker(): Promise<void> {
+    const { root, numbers } = this.#options;
+    if (this.#running === undefined && process.env.COTAL_NATS_SERVER) await findNatsServer();
+    const listed = this.#running && portsOf(root, this.#running.pid);
+    if (listed === undefined) return;
+    const url = this.#reachable(listed);
+    const greeting = await greetingOf(url, numbers.effectTimeoutMs);
+    if ('line' in greeting) refuseOldServer(url, infoOf(greeting.line));
   }
 
   /** Runs `work` on a temporary connection. */

@@ -7,14 +7,10 @@ import { type Member, memberKey } from '../domain/names.ts';
 import { readJson } from '../domain/wire/message.ts';
 import { type AclState, readAcl } from '../domain/wire/rows.ts';
 import { buckets, deliveryConsumer, streams } from '../domain/wire/subjects.ts';
-import {
-  CONSUMER_NOT_FOUND,
-  type DriverFailure,
-  describeFailure,
-  parseDriverError,
-} from '../services/nats/connection/driver-errors.ts';
+import { type DriverFailure, describeFailure, parseDriverError } from '../services/nats/connection/driver-errors.ts';
 import { type HeadsAddress, livingHeads } from '../services/nats/rows/heads.ts';
 import { listKeys, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
+import { consumerConfig } from '../services/nats/streams/provision.ts';
 
 /** An agent, as `listAgents` returns it. */
 export interface ListedAgent {
@@ -101,15 +97,12 @@ export async function readAgent(of: HeadsAddress, principal: string): Promise<Li
 }
 
 async function hasDurable({ connection, space }: HeadsAddress, member: Member): Promise<boolean> {
-  const { consumers } = await jetstreamManager(connection, { checkAPI: false });
+  const manager = await jetstreamManager(connection, { checkAPI: false });
   const name = deliveryConsumer(member);
   try {
-    await consumers.info(streams(space).dlv, name);
-    return true;
+    return (await consumerConfig(connection, manager, streams(space).dlv, name)) !== undefined;
   } catch (error) {
-    const failure = parseDriverError(error);
-    if (failure.kind === 'refused' && failure.code === CONSUMER_NOT_FOUND) return false;
-    return fail(name, failure);
+    return fail(name, parseDriverError(error));
   }
 }
 

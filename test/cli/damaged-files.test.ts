@@ -58,6 +58,21 @@ it('a damaged row that narrowed a grant gives no right back, and a retired agent
   await expectNothingBack();
 });
 
+it.each(['stopped', 'crashed'])(
+  'damaged leases of a mesh that has %s are made anew, and no loss is reported',
+  async (state) => {
+    copyOf(state);
+    const leases = ['KV_cotal_delivery_main', 'KV_cotal_manager_main'];
+    for (const stream of leases) flipBit(ws.root, stream, '$KV.');
+    const said = await up();
+    expect(said).toContain(`files of ${leases.join(', ')} are damaged`);
+    expect(JSON.parse(ws.read('space.KEY/losses.json')).lost).toEqual([]);
+    await post('team', ['later']);
+    expect(await inbox('bob', 'team')).toEqual([...BOBS, 'later']);
+    expect(await failingChecks()).toEqual([]);
+  },
+);
+
 it('an agent that a rebuilt auth has forgotten is shut out as the manual says', async () => {
   copyOf('stopped');
   const file = ws.file('space.KEY/agents/local.carol.creds');

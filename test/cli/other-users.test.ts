@@ -18,7 +18,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { takeLock } from '../../src/services/local/processes/kernel-lock.ts';
 import { until } from '../support/until.ts';
@@ -120,6 +120,27 @@ it('up names a file or folder that root has left, with the chown, and loses noth
   }
   await ran(0, service, 'up', '--detach');
   expect((await ran(0, service, 'inbox', '--confirm', '--as', 'bob')).stdout).toContain('kept');
+});
+
+it('up names a file or folder of a stream that its own user may not use, and loses nothing', LONG, async () => {
+  await ran(0, service, 'down');
+  const stored = () => pathsIn(ws.file('broker/store')).map((path) => [path, statSync(path).mtimeMs]);
+  const before = stored();
+  const block = pathsIn(ws.file('broker/store')).find((path) => /CHAT.*\.blk$/.test(path));
+  const unchecked = { env: { ...service.env, COTAL_STORE_CHECK: 'off' } };
+  for (const [path, mode, who] of [
+    [block, 0o000, service],
+    [block, 0o400, unchecked],
+    [dirname(block), 0o600, service],
+  ]) {
+    chmodSync(path, mode);
+    const { stderr } = await ran(1, who, 'up', '--detach');
+    expect(stderr).toContain(`the broker could not read and write ${path}\n`);
+    expect([stored(), ws.processes(), ws.read('space.KEY/losses.json')]).toEqual([before, [], undefined]);
+    execFileSync('sh', ['-c', `${asUser(SERVICE)} ${/"(chmod .*?)"/.exec(stderr)[1]}`]);
+  }
+  await ran(0, service, 'up', '--detach');
+  expect((await ran(0, service, 'history', 'jobs', '--as', 'bob')).stdout).toContain('kept');
 });
 
 it('root follows a link to a folder of the service, but gives it nothing in another folder', LONG, async () => {

@@ -3,15 +3,11 @@
  * serves; otherwise it is downloaded into the checkout.
  */
 import { resolve } from 'node:path';
-import { isAtLeast, NATS_SERVER_RECOMMENDED } from '../../src/domain/launcher/versions.ts';
 import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 
 export default async function shareNatsServer(): Promise<void> {
   const own = await findNatsServer({ sources: ['env', 'path', 'home'] }).catch(() => undefined);
   const env = { ...process.env, COTAL_HOME: resolve('node_modules/.cache/plane3-home') };
-  const { path } =
-    own !== undefined && isAtLeast(own.version, NATS_SERVER_RECOMMENDED)
-      ? own
-      : await findNatsServer({ env, progress: (line) => process.stderr.write(`• ${line}\n`) });
+  const { path } = own ?? (await findNatsServer({ env, progress: (line) => process.stderr.write(`• ${line}\n`) }));
   process.env.COTAL_NATS_SERVER = path;
 }

@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { NATS_SERVER_RECOMMENDED as RELEASE } from '../../src/domain/launcher/versions.ts';
+import { NATS_SERVER_RELEASE as RELEASE } from '../../src/domain/launcher/versions.ts';
 
 /** A program that says it is nats-server of this version. */
 export function fakeServerIn(folder: string, version: string, says = `nats-server: v${version}`): string {

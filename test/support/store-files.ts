@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 /** The folders of the streams that `cotal up` checks. */
 export const checkedStreams = (root: string): string[] =>
   globSync(
-    `${root}/.cotal/broker/store/jetstream/*/streams/{CHAT,INBOX,DLV,KV_cotal_{acl,auth,members,channels,lanes}}_*`,
+    `${root}/.cotal/broker/store/jetstream/*/streams/{CHAT,INBOX,DLV,KV_cotal_{acl,auth,members,channels,lanes,delivery,manager}}_*`,
   );
 
 /** The paths of a stream's blocks, the oldest first. */

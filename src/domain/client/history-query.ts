@@ -38,7 +38,7 @@ export const continuedAt = (query: HistoryQuery, seq: number): HistoryQuery =>
 
 /**
  * Whether a post was stored within the query's times. A range of sequences does not ensure that: the broker's clock may have
- * been set back, and nats-server before 2.12.4 finds a time wrongly among deleted posts.
+ * been set back.
  */
 export const isInTime = ({ since = 0, until = Number.POSITIVE_INFINITY }: HistoryQuery, storedAt = 0): boolean =>
   storedAt >= since && storedAt < until;

@@ -25,6 +25,7 @@ const OUTLOOKS: Readonly<Record<string, Outlook>> = {
   'place.root': 'lasting',
   'start.layout': 'lasting',
   'tls.untrusted': 'lasting',
+  'up.broker-too-old': 'lasting',
 };
 
 export const outlookOf = (cause: string): Outlook => OUTLOOKS[cause] ?? 'unclear';

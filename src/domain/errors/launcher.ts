@@ -19,8 +19,8 @@ export const launcherErrors = defineErrors({
   },
   'up.broker-too-old': {
     kind: 'refuse',
-    template: 'nats-server {version} is too old; at least {need} is required',
-    help: 'Nothing was started. Set COTAL_NATS_SERVER to a newer version.',
+    template: 'the broker at {url} is nats-server {version}; at least {need} is required',
+    help: 'Nothing was changed. If "cotal up" has started that broker, run "cotal down", unset COTAL_NATS_SERVER, and run "cotal up" again. Otherwise restart each server with a newer nats-server, one at a time.',
   },
   'up.broker-exited': {
     kind: 'fatal',
@@ -47,6 +47,11 @@ export const launcherErrors = defineErrors({
     kind: 'refuse',
     template: 'the mesh of this workspace runs in another container or on another machine (host {host})',
     help: 'Nothing was changed. Stop it there first; "cotal up --standby" waits for that, and then takes over.',
+  },
+  'up.store-denied': {
+    kind: 'refuse',
+    template: 'the broker could not read and write {path}',
+    help: 'Nothing was changed. Run "chmod -R u+rwX {store}", and then "cotal up" again.',
   },
   'up.store-unread': {
     kind: 'fatal',

@@ -18,16 +18,14 @@ type Size = Pick<StreamRoom['state'], 'bytes' | 'messages'>;
 /**
  * `max_bytes` and `max_msgs` let a post pass that replaces an older one, as it does where CHAT is not guarded. With no
  * room at all, `max_msg_size` refuses everything.
- * @param chat `mayLimitBytes`: false for a broker that may delete posts when `max_bytes` or `max_msgs` is lowered.
  */
-export function limitOf(room: Room | undefined, chat: Size & { mayLimitBytes: boolean }): ChatLimit {
+export function limitOf(room: Room | undefined, chat: Size): ChatLimit {
   if (room === undefined) return { ...UNLIMITED, notice: undefined };
   const { allowance, posts, ...notice } = room;
-  const isShut = allowance === 0 || (!chat.mayLimitBytes && room.level === 'full');
   return {
-    max_bytes: chat.mayLimitBytes ? Math.max(1, chat.bytes + allowance) : -1,
-    max_msgs: chat.mayLimitBytes && Number.isFinite(posts) ? Math.max(1, chat.messages + posts) : -1,
-    max_msg_size: isShut ? Math.max(1, Math.min(allowance, room.largest)) : -1,
+    max_bytes: Math.max(1, chat.bytes + allowance),
+    max_msgs: Number.isFinite(posts) ? Math.max(1, chat.messages + posts) : -1,
+    max_msg_size: allowance === 0 ? 1 : -1,
     notice,
   };
 }

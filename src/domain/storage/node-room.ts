@@ -1,5 +1,4 @@
 /** The room of a space on servers whose disks cannot be seen, from the sizes that they tell (docs/decisions/store-limit.md). */
-import { COUNTS_OWN_STORE, isAtLeast } from '../launcher/versions.ts';
 import { MIB } from '../sizes.ts';
 import type { Room } from './room.ts';
 
@@ -12,11 +11,9 @@ export const NO_LIMIT =
 
 /**
  * The part of a node's size that may be used. At its size a node refuses leases too, and it works that size out again at
- * each start, when Raft logs and other files may have taken some of the disk. An older server then counts only what
- * is free, so it starts above its size if it had used more than four sevenths of it.
+ * each start, when Raft logs and other files may have taken some of the disk.
  */
-export const usableOf = (size: number, version: string = COUNTS_OWN_STORE): number =>
-  Math.floor((isAtLeast(version, COUNTS_OWN_STORE) ? 0.75 : 0.5) * size);
+export const usableOf = (size: number): number => Math.floor(0.75 * size);
 
 const LEAST_SHARE = 16 * MIB;
 

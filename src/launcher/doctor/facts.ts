@@ -8,7 +8,7 @@ import { standingProfiles, whyStale } from '../../domain/auth/credential-plan.ts
 import { COMMAND_LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
-import { riskOfServer } from '../../domain/launcher/versions.ts';
+import { isAtLeast, NATS_SERVER_NEED } from '../../domain/launcher/versions.ts';
 import { MANAGER_TTL_MS } from '../../domain/wire/layout.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { managerSubject, railSubject, streams } from '../../domain/wire/subjects.ts';
@@ -100,10 +100,11 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
   if (typeof opened === 'string') {
     facts.push(fact('broker.answers', false, null, `no answer: ${opened}`));
   } else {
-    const { version } = opened.connection.info ?? {};
-    const risk = riskOfServer(version);
-    const words = `answers at ${address} (${version ?? ''})${risk === undefined ? '' : `\n! ${risk}`}`;
-    facts.push(fact('broker.answers', true, { url: address, version, risk }, words));
+    const { version = '' } = opened.connection.info ?? {};
+    const warning = isAtLeast(version, NATS_SERVER_NEED)
+      ? ''
+      : `\n! plane3 needs nats-server ${NATS_SERVER_NEED} or later`;
+    facts.push(fact('broker.answers', true, { url: address, version }, `answers at ${address} (${version})${warning}`));
   }
   try {
     if (settings?.mode === 'open') {

@@ -9,6 +9,7 @@ import { accountsIn } from '../../domain/auth/claims.ts';
 import { unfitForLease } from '../../domain/daemon/lease.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { refuseOldServer } from '../../domain/launcher/versions.ts';
 import { storeName } from '../../domain/manager/store-proof.ts';
 import { areAmong, refuseLogin, splitServers } from '../../domain/servers.ts';
 import { bucketStream, buckets } from '../../domain/wire/subjects.ts';
@@ -166,7 +167,7 @@ export class Start {
   async reachBroker(): Promise<void> {
     const { space, numbers } = this.#asked;
     const bucket = bucketStream(buckets(space).delivery);
-    const { maxAgeMs, hasJetStream } = await this.#dialled(async (dial) => {
+    const { maxAgeMs, hasJetStream, info } = await this.#dialled(async (dial) => {
       const connection = await connectOnce(dial);
       // Read the server's info now, because the client library clears it if the connection is lost.
       const { info } = connection;
@@ -175,10 +176,11 @@ export class Start {
       // age could be read, JetStream is available, whatever this node's info says.
       const hasJetStream = info?.jetstream === true || typeof age === 'number';
       await connection.close();
-      return { maxAgeMs: age, hasJetStream };
+      return { maxAgeMs: age, hasJetStream, info };
     });
     const { url } = this.broker;
     if (!hasJetStream) throw new Plane3Error('server.unfit', { url, reason: 'runs without JetStream' });
+    refuseOldServer(url, info);
     if (maxAgeMs === 'missing') throw new Plane3Error('start.no-store', { url, space });
     const unfit = maxAgeMs === undefined ? undefined : unfitForLease(maxAgeMs, numbers);
     if (unfit !== undefined)

@@ -40,12 +40,12 @@ export class NodeDisks {
     for (const node of leader === null ? [] : this.#nodes.keys()) {
       if (replicas.every((peer) => peer.node !== node)) this.#nodes.delete(node);
     }
-    for (const { node, version, size, used, streams: bytes } of stores) {
+    for (const { node, size, used, streams: bytes } of stores) {
       const others = Math.max(
         0,
         [chat, inbox, dlv].reduce((rest, name) => rest - (bytes[name] ?? 0), used),
       );
-      const usable = usableOf(size ?? 0, version);
+      const usable = usableOf(size ?? 0);
       if (isSized(size)) this.#nodes.set(node, { size: usable, free: usable - others, node: { name: node, size } });
       else this.#nodes.delete(node);
     }

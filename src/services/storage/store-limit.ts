@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { readManagerNumbers } from '../../domain/config.ts';
-import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
 import { type ChatLimit, isCloseEnough, limitIn, limitOf, type StreamRoom } from '../../domain/storage/chat-limit.ts';
 import {
   AGED_METADATA,
@@ -123,10 +122,9 @@ export class StoreLimit {
       const of = (stream: string, { state }: StreamRoom): number => removedBytes(this.#root, stream, state.bytes);
       room = roomOf({ ...use, removed: of(name.chat, chat) + of(name.inbox, inbox) + of(name.dlv, dlv) }, limits);
     }
-    const mayLimitBytes = isAtLeast(broker.connection.info?.version ?? '', KEEPS_ABOVE_MAX_BYTES);
     const lostHistory = this.#lostHistory(limits, chat);
     const cuts = isKept && lostHistory === undefined ? await this.#trimmer.plan(broker, chat, writer.floor) : [];
-    const left = { bytes: chat.state.bytes, messages: chat.state.messages, mayLimitBytes };
+    const left = { bytes: chat.state.bytes, messages: chat.state.messages };
     let trimmedTo = 0;
     for (const cut of cuts) {
       left.bytes -= cut.bytes;

@@ -13,6 +13,7 @@ import {
   streams,
 } from '../../../src/domain/wire/subjects.ts';
 import { credsText } from '../../../src/services/credential.ts';
+import { watchOf } from '../../../src/services/nats/connection/connection-watch.ts';
 import { connectAsAccount, textOf } from '../../support/agents.ts';
 import { SERVERS, startCluster } from '../../support/cluster.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
@@ -110,7 +111,10 @@ describe.each(Object.entries(BROKERS))('isolation of agents from the daemon’s 
     await broker?.dispose();
   });
 
-  /** Sends every request through every server, and waits until each answer has arrived in the agents' account. */
+  /**
+   * Sends every request through every server, and waits until each answer has arrived in the agents' account.
+   * From 2.15.3 on, the broker refuses the request instead if its reply subject begins with `$JS.`.
+   */
   async function steer(targets: string[]) {
     for (const server of broker.servers) {
       const [sender, listener] = [await server.connect(mallory.credential), await connectAsAccount(server, 'agents')];
@@ -118,9 +122,14 @@ describe.each(Object.entries(BROKERS))('isolation of agents from the daemon’s 
         const answers = listener.subscribe(reply)[Symbol.asyncIterator]();
         await listener.flush();
         for (const [subject, body] of requests) {
+          const refusal = Promise.withResolvers();
+          const stop = watchOf(sender).hear({
+            error: ({ message }) =>
+              reply.startsWith('$JS.') && message.includes(`Reply of "${reply}"`) && refusal.resolve({}),
+          });
           sender.publish(subject, body, { reply });
-          const { value } = await answers.next();
-          if (value.reply) await sender.request(value.reply, '-NAK', { timeout: 30_000 });
+          const { value } = await Promise.race([answers.next(), refusal.promise]).finally(stop);
+          if (value?.reply) await sender.request(value.reply, '-NAK', { timeout: 30_000 });
         }
       }
       await Promise.all([sender.close(), listener.close()]);

@@ -6,8 +6,9 @@ import { copySubject, deliveryConsumer } from '../../../src/domain/wire/subjects
 import { credsText } from '../../../src/services/credential.ts';
 import { connectAsAccount, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
 import { startCluster } from '../../support/cluster.ts';
-import { startInProcess } from '../../support/delivery/daemon.ts';
+import { type InProcess, startInProcess } from '../../support/delivery/daemon.ts';
 import { startMesh } from '../../support/mesh.ts';
+import type { MeshSpace } from '../../support/mesh-space.ts';
 import { until } from '../../support/until.ts';
 
 const LARGE = new Uint8Array(900_000);
@@ -24,8 +25,8 @@ const BROKERS = {
 };
 
 describe.each(Object.entries(BROKERS))('a stored post that the broker does not count, on %s', (_, start) => {
-  let broker;
-  let daemon;
+  let broker: { space: MeshSpace; dispose(): Promise<void> };
+  let daemon: InProcess;
   let agents = 0;
   beforeAll(async () => {
     broker = await start();

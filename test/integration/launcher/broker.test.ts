@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -110,12 +110,6 @@ describe('starting a broker', () => {
     expect(second).toEqual({ kind: 'port-in-use', port });
   });
 
-  it('starting a broker refuses a binary that is too old, names its version, and writes no config', async () => {
-    const binary = { path: '/bin/false', version: '2.9.25', source: 'path' as const };
-    expect(await start({ binary })).toEqual({ kind: 'too-old', version: '2.9.25', need: '2.12.0' });
-    expect(existsSync(configPath(root))).toBe(false);
-  });
-
   it('starting a broker that exits at once reports its last log lines', async () => {
     const ended = await start({ tls: { certFile: '/not/there.pem', keyFile: '/not/there.key' } });
     expect(ended).toMatchObject({ kind: 'exited', code: 1, signal: null });
@@ -123,7 +117,7 @@ describe('starting a broker', () => {
   });
 
   it('starting a broker whose binary is missing reports that it exited', async () => {
-    const binary = { path: join(root, 'absent'), version: '2.14.0', source: 'env' as const };
+    const binary = { path: join(root, 'absent'), version: '2.15.1', source: 'env' as const };
     expect(await start({ binary })).toMatchObject({ kind: 'exited', code: null });
   });
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { NATS_SERVER_RECOMMENDED as RELEASE } from '../../../src/domain/launcher/versions.ts';
+import { NATS_SERVER_RELEASE as RELEASE } from '../../../src/domain/launcher/versions.ts';
 import { findNatsServer, type SearchOptions } from '../../../src/services/local/broker/nats-binary.ts';
 import { mirrorIn } from '../../../src/services/local/broker/nats-debian.ts';
 import { fakeServerIn, releaseFilesIn, serveRelease } from '../../support/release-server.ts';
@@ -32,14 +32,14 @@ const search = (options: SearchOptions, env: Record<string, string> = {}) =>
 
 describe('the search for a nats-server', () => {
   it('the nats-server search prefers the binary that COTAL_NATS_SERVER names', async () => {
-    const path = fakeServer('own', '2.13.4');
-    expect(await search({}, { COTAL_NATS_SERVER: path })).toEqual({ path, version: '2.13.4', source: 'env' });
+    const path = fakeServer('own', '2.15.1');
+    expect(await search({}, { COTAL_NATS_SERVER: path })).toEqual({ path, version: '2.15.1', source: 'env' });
   });
 
   it('the nats-server search fails, naming the version, when COTAL_NATS_SERVER is too old', async () => {
-    const path = fakeServer('own', '2.9.25');
+    const path = fakeServer('own', '2.15.0');
     await expect(search({}, { COTAL_NATS_SERVER: path })).rejects.toThrow(
-      `COTAL_NATS_SERVER is ${path}, which is nats-server 2.9.25; at least 2.12.0 is required`,
+      `COTAL_NATS_SERVER is ${path}, which is nats-server 2.15.0; at least 2.15.1 is required`,
     );
   });
 
@@ -126,11 +126,15 @@ describe('the search for a nats-server', () => {
     expect(await search({ releases }, env)).toMatchObject({ version: RELEASE, source: 'home' });
   });
 
-  it('when the download fails, the nats-server search takes an older binary only if COTAL_NATS_SERVER names it', async () => {
-    const path = fakeServer('bin', '2.14.3');
+  it('when the download fails, the nats-server search takes no older binary', async () => {
+    fakeServer('bin', '2.14.3');
     const options = { releases: await serveRelease({}) };
     await expect(search(options)).rejects.toThrow(/2\.14\.3, too old.*SHA256SUMS could not be downloaded: answer 404/);
-    expect(await search(options, { COTAL_NATS_SERVER: path })).toEqual({ path, version: '2.14.3', source: 'env' });
+  });
+
+  it('the nats-server search keeps an earlier download of 2.15.1, although it would download 2.15.3', async () => {
+    const path = fakeServer('bin', '2.15.1');
+    expect([RELEASE, await search({})]).toEqual(['2.15.3', { path, version: '2.15.1', source: 'home' }]);
   });
 
   it.each([

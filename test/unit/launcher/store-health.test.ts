@@ -5,7 +5,7 @@ import { leaseFact } from '../../../src/launcher/doctor/lease-fact.ts';
 import { readNodes } from '../../../src/services/nats/system/nodes.ts';
 import { askStoreHealth, readHealth } from '../../../src/services/nats/system/store-health.ts';
 
-/** As nats-server 2.14.0 and 2.15.1 answer. */
+/** As nats-server 2.15.1 answers. */
 const error = {
   type: 'STREAM',
   account: 'A',
@@ -13,7 +13,7 @@ const error = {
   error:
     "JetStream stream 'A > CHAT_main' write error: write /s/jetstream/A/streams/CHAT_main/msgs/1.blk: no space left on device",
 };
-const reply = (data: object, server: object = {}) => ({ server: { ver: '2.14.0', ...server }, data });
+const reply = (data: object, server: object = {}) => ({ server: server, data });
 const OK = { status: 'ok', status_code: 200 };
 
 describe('the health of a store', () => {
@@ -35,9 +35,9 @@ describe('the health of a store', () => {
     expect(await askStoreHealth({ connection, account: 'A', timeoutMs: 1_000 })).toMatchObject({ kind });
   });
 
-  it('the store health check names each stopped stream with its system error, on clusters and old servers too', () => {
+  it('the store health check names each stopped stream with its system error, on clusters too', () => {
     const stopped = [{ store: 'CHAT_main', why: 'no space left on device' }];
-    for (const server of [{}, { cluster: 'c' }, { ver: '2.12.0' }]) {
+    for (const server of [{}, { cluster: 'c' }]) {
       expect(readHealth(reply({ status: 'error', errors: [error] }, server))).toEqual({ kind: 'told', stopped });
     }
   });
@@ -62,7 +62,6 @@ describe('the health of a store', () => {
   });
 
   it.each([
-    ['the broker says ok but is too old to report write errors', reply(OK, { ver: '2.13.9' })],
     [
       'the account has no JetStream store yet',
       reply({ status: 'error', errors: [{ type: 'ACCOUNT', account: 'A', error: 'JetStream account "A" not found' }] }),

@@ -66,13 +66,6 @@ it('the spaces of a cluster share what its nodes reserve, but each can take a la
   expect([share(1000 * MIB), share(20 * MIB), share(MIB)]).toEqual([100 * MIB, 16 * MIB, MIB]);
 });
 
-it('a node that leaves its own store out of its size is used only so far that it can start again', async () => {
-  const [disk, old] = [1_600, node('a', 1_200)];
-  const disks = new NodeDisks(async () => readNodes([{ ...old, server: { ...old.server, ver: '2.14.3' } }]));
-  const { size } = await disks.smallest(servers, 0);
-  expect(size).toBeLessThan(0.75 * (disk - size));
-});
-
 it('doctor advises what helps against the limit that binds', async () => {
   const disk = await new NodeDisks(async () => readNodes([node('a', 800 * MIB), node('c', 400 * MIB)])).smallest(
     servers,

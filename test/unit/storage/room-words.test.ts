@@ -26,7 +26,7 @@ const onDisk = (room: number, removed = 0) => ({
   disk: { free: (64 + room) * MIB, size: 400 * MIB },
   removed: removed * MIB,
 });
-const limitFor = (room) => limitOf(room, { bytes: 0, messages: 0, mayLimitBytes: true });
+const limitFor = (room) => limitOf(room, { bytes: 0, messages: 0 });
 
 /** What a sender of a large post is told, and then all that `doctor` says. */
 function told(more: object, limits = {}): string[] {

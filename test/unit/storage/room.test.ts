@@ -40,7 +40,7 @@ describe('the free space of a store', () => {
   });
 
   it('the store has no limit without a known disk and without --max-store', () => {
-    expect(limitOf(roomOf(use, {}), { bytes: 5, mayLimitBytes: true })).toEqual(UNLIMITED);
+    expect(limitOf(roomOf(use, {}), { bytes: 5 })).toEqual(UNLIMITED);
   });
 
   it('the room for new posts is set by the free disk space or by --max-store, whichever leaves less', () => {
@@ -92,28 +92,17 @@ describe('the free space of a store', () => {
     expect([130, 120, 70].map((free) => roomOf({ ...use, disk: disk(free) }, {})?.level)).toEqual(levels);
   });
 
-  it('on a full store, CHAT gets no max_bytes limit if that would make the broker delete stored posts', () => {
-    const room = roomOf({ ...use, used: 95 * MIB }, { maxStore: 100 * MIB });
-    expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({
-      max_bytes: -1,
-      max_msgs: -1,
-      max_msg_size: MIB / 2,
-    });
-  });
-
   it('on a nearly full store, CHAT’s byte limit is updated when a post of the maximum allowed size would no longer fit', () => {
     const at = (bytes: number) =>
       limitOf(roomOf({ ...use, used: 95 * MIB + bytes }, { maxStore: 100 * MIB }), {
         bytes,
         messages: 0,
-        mayLimitBytes: true,
       });
     expect([0, 1_000].map((bytes) => isCloseEnough(at(0), at(bytes), { bytes, messages: 0 }))).toEqual([true, false]);
   });
 
   it('the size limit of CHAT is left alone after a small change in free disk space, and updated after a large one', () => {
-    const at = (free: number) =>
-      limitOf(roomOf({ ...use, disk: disk(free) }, {}), { bytes: GIB, messages: 0, mayLimitBytes: true });
+    const at = (free: number) => limitOf(roomOf({ ...use, disk: disk(free) }, {}), { bytes: GIB, messages: 0 });
     expect([350, 300].map((free) => isCloseEnough(at(364), at(free), { bytes: GIB, messages: 0 }))).toEqual([
       true,
       false,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { SECRET_FILE } from '../workspace/files.ts';
 import { chownCommand, mayUse, ownerAdvice, ownerOf, userName } from '../workspace/ownership.ts';
-import { brokerFolder, cotalFolder } from '../workspace/workspace.ts';
+import { accountStores, brokerFolder, cotalFolder } from '../workspace/workspace.ts';
 import { atEntry, rmSync } from '../workspace/workspace-fs.ts';
 
 const { R_OK, W_OK, X_OK } = constants;
@@ -26,6 +26,16 @@ export function refuseOtherOwner(root: string): void {
     });
   }
   for (const path of unusableIn(brokerFolder(root), R_OK)) refuseIfOthers(path);
+}
+
+/**
+ * nats-server 2.15.1 deletes a whole stream if it cannot open one of its files at a start.
+ * @throws Plane3Error `up.store-denied` for the first file or folder of the store that this user may not read and write.
+ */
+export function refuseDeniedStore(root: string): void {
+  const store = accountStores(root);
+  const [path] = unusableIn(store, R_OK | W_OK);
+  if (path !== undefined) throw new Plane3Error('up.store-denied', { path, store });
 }
 
 function refuseIfOthers(path: string): void {
@@ -57,7 +67,7 @@ function* unusableIn(folder: string, fileMode: number): Generator<string> {
     // Root has this folder at the top of a mounted disk.
     if (entry.name === 'lost+found') continue;
     const path = join(folder, entry.name);
-    if (entry.isDirectory() || entry.name === 'store')
+    if (entry.isDirectory() || (entry.isSymbolicLink() && entriesOf(path).length > 0))
       yield* unusableIn(path, entry.name === 'tls' ? R_OK : R_OK | W_OK);
     else if (!mayUse(path, entry.name === 'store.lock' ? R_OK | W_OK : fileMode)) yield path;
   }

@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../../domain/errors/catalogue.ts';
-import { isAtLeast, NATS_SERVER_NEED } from '../../../domain/launcher/versions.ts';
 import { spaceKey } from '../../../domain/names.ts';
 import type { StdioMask } from '../processes/inherited-descriptors.ts';
 import { takeLock } from '../processes/kernel-lock.ts';
@@ -42,7 +41,6 @@ export interface BrokerStart extends BrokerSettings {
 export type BrokerOutcome =
   | { kind: 'started'; pid: number; url: string; child: ChildProcess }
   | { kind: 'port-in-use'; port: number }
-  | { kind: 'too-old'; version: string; need: string }
   | { kind: 'exited'; code: number | null; signal: NodeJS.Signals | null; lastLines: string[] }
   /** The server ran but did not answer, and was killed. `why`: the error of the last attempt to connect. */
   | { kind: 'silent'; why: string; lastLines: string[] };
@@ -63,10 +61,7 @@ export const brokerLog = (root: string, space: string): string =>
  * @throws Plane3Error `up.elsewhere` if another broker holds the lock of the store; nothing was changed then.
  */
 export async function startBroker(start: BrokerStart): Promise<BrokerOutcome> {
-  const { binary, log } = start;
-  if (!isAtLeast(binary.version, NATS_SERVER_NEED)) {
-    return { kind: 'too-old', version: binary.version, need: NATS_SERVER_NEED };
-  }
+  const { log } = start;
   const from = sizeOf(log);
   const child = spawnWithLock(start);
   const ended = endOf(child);
@@ -102,8 +97,6 @@ export function startError(
   switch (outcome.kind) {
     case 'port-in-use':
       return new Plane3Error('up.port-in-use', { port: outcome.port, host });
-    case 'too-old':
-      return new Plane3Error('up.broker-too-old', { version: outcome.version, need: outcome.need });
     case 'exited': {
       const cause = outcome.signal ?? `exit code ${outcome.code ?? 'unknown'}`;
       return new Plane3Error('up.broker-exited', { cause, lines: outcome.lastLines.join(' | '), log });

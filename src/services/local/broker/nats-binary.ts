@@ -7,8 +7,7 @@
  *   debian   on Debian, the testing suite of the machine's own mirror, without changing the system
  *   release  the official release for this platform, checked against its SHA256SUMS
  *
- * The first binary of the recommended version or later wins. An older one may lose acknowledged posts, so it is used only
- * if the user names it. If nothing is found, the error lists everything that was tried.
+ * The first binary that is recent enough wins. If nothing is found, the error lists everything that was tried.
  */
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
@@ -16,12 +15,7 @@ import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf, Plane3Error } from '../../../domain/errors/catalogue.ts';
-import {
-  isAtLeast,
-  NATS_SERVER_NEED,
-  NATS_SERVER_RECOMMENDED,
-  readServerVersion,
-} from '../../../domain/launcher/versions.ts';
+import { isAtLeast, NATS_SERVER_NEED, readServerVersion } from '../../../domain/launcher/versions.ts';
 import { fetchFromDebian } from './nats-debian.ts';
 import { fetchRelease } from './nats-release.ts';
 
@@ -89,11 +83,10 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
   /** The binary at this path if it ends the search. Otherwise it is added to `tried`. */
   const consider = async (path: string, source: BinarySource): Promise<NatsServer | undefined> => {
     const { version, reason } = await versionOf(path);
-    const need = source === 'env' ? NATS_SERVER_NEED : NATS_SERVER_RECOMMENDED;
-    if (version !== undefined && isAtLeast(version, need)) return { path, version, source };
+    if (version !== undefined && isAtLeast(version, NATS_SERVER_NEED)) return { path, version, source };
     if (source !== 'env') tried.push(`${source} (${path}: ${version === undefined ? reason : `${version}, too old`})`);
     else if (version === undefined) throw new Plane3Error('broker.binary-unusable', { path, reason });
-    else throw new Plane3Error('broker.binary-too-old', { path, version, need });
+    else throw new Plane3Error('broker.binary-too-old', { path, version, need: NATS_SERVER_NEED });
     return undefined;
   };
 
@@ -115,7 +108,7 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
       tried.push(`${source} (${messageOf(error)})`);
     }
   }
-  throw new Plane3Error('broker.no-binary', { need: NATS_SERVER_RECOMMENDED, tried: tried.join('; ') });
+  throw new Plane3Error('broker.no-binary', { need: NATS_SERVER_NEED, tried: tried.join('; ') });
 }
 
 /** Asks a binary for its version. `reason` says why there is none. */

@@ -19,8 +19,9 @@ import {
   publishEach,
 } from '../streams/batch.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
+import { askOfConsumer } from '../streams/missing-consumer.ts';
 import { bandwidthOf } from './bandwidth.ts';
-import { describeFailure, hasError, parseDriverError } from './driver-errors.ts';
+import { CONSUMER_NOT_FOUND, describeFailure, hasError, parseDriverError } from './driver-errors.ts';
 import { request } from './request.ts';
 import { RoundTrip } from './round-trip.ts';
 import { WriteWindow } from './write-window.ts';
@@ -38,6 +39,11 @@ const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(),
 const IN_FLIGHT_BYTES = 22 * 1024 * 1024;
 /** The most requests that `inTurn` runs at a time. More would only wait in the broker until they time out. */
 const CONCURRENCY = 32;
+
+type ApiOutcome<T> = { kind: 'reply'; value: T } | Refused | Denied | Silent;
+
+export const lacksConsumer = (outcome: ApiOutcome<unknown>): boolean =>
+  outcome.kind === 'refused' && outcome.code === String(CONSUMER_NOT_FOUND);
 
 export class GatedBroker {
   #freeBytes = IN_FLIGHT_BYTES;
@@ -171,11 +177,12 @@ export class GatedBroker {
    * report outdated information about a stream or consumer. Such a reply counts as no answer, and gives the outcome
    * `silent`.
    */
-  async api<T>(
-    subject: string,
-    body: object,
-    schema: z.ZodType<T>,
-  ): Promise<{ kind: 'reply'; value: T } | Refused | Denied | Silent> {
+  api<T>(subject: string, body: object, schema: z.ZodType<T>): Promise<ApiOutcome<T>> {
+    const ask = (): Promise<ApiOutcome<T>> => this.#api(subject, body, schema);
+    return subject.startsWith('CONSUMER.INFO.') ? askOfConsumer(this.connection, ask, lacksConsumer) : ask();
+  }
+
+  async #api<T>(subject: string, body: object, schema: z.ZodType<T>): Promise<ApiOutcome<T>> {
     const reply = await this.inTurn(() => this.request(`$JS.API.${subject}`, body));
     if (reply.kind !== 'reply') return reply;
     const json = readJson(reply.message.data);

@@ -7,7 +7,7 @@ import { createConnection } from 'node:net';
 import { connect } from 'node:tls';
 import { z } from 'zod';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
-import { isAtLeast, NATS_SERVER_NEED } from '../../../domain/launcher/versions.ts';
+import { refuseOldServer } from '../../../domain/launcher/versions.ts';
 import { parseAddress } from '../../../domain/servers.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 
@@ -65,7 +65,7 @@ const infoSchema = z.object({
 });
 export type ServerInfo = z.infer<typeof infoSchema>;
 
-const infoOf = (line: string): ServerInfo | undefined =>
+export const infoOf = (line: string): ServerInfo | undefined =>
   shaped(infoSchema, readJson(Buffer.from(line.replace(/^INFO /, ''))));
 
 /** Whether the greeting is from a nats-server without JetStream: it has shut JetStream down, or never had it. */
@@ -77,7 +77,7 @@ export function lacksJetStream(greeting: Greeting): boolean {
 /**
  * Parses a server's greeting, checks that a mesh can run on that server, and returns the parsed `INFO`.
  * @param otherLogin The error code to throw if the server asks for a token or a password.
- * @throws Plane3Error `server.unfit` if no mesh can run on the server.
+ * @throws Plane3Error `server.unfit` or `up.broker-too-old` if no mesh can run on the server.
  */
 export function fitServer(
   url: string,
@@ -88,13 +88,14 @@ export function fitServer(
   const info = infoOf(line);
   if (info === undefined) throw unfit('is not a nats-server');
   if (!info.jetstream) throw unfit('runs without JetStream');
-  if (!isAtLeast(info.version, NATS_SERVER_NEED))
-    throw unfit(`is version ${info.version}, older than ${NATS_SERVER_NEED}`);
   if (!info.auth_required) throw unfit('has no operator: it lets everybody in');
   // A server with a NATS operator always sends a nonce, a random challenge that the client signs to log in. So a server
   // that sends none has no operator. The check is not exact: a server without an operator also sends a nonce if its
   // users log in with keys (nkeys), and then passes.
-  if (info.nonce) return info;
+  if (info.nonce) {
+    refuseOldServer(url, info);
+    return info;
+  }
   const reason = 'has no operator: it asks for another login, such as a token or a password';
   throw otherLogin === 'server.unfit' ? unfit(reason) : new Plane3Error(otherLogin, { url, reason: `it ${reason}` });
 }

@@ -4,7 +4,7 @@
  *
  * A batch is stored completely or not at all. One duplicate id is enough to refuse all of it. The broker answers only
  * the first message (refused if too many batches are open) and the last. Sizes are checked before sending, because a
- * batch that stops half way stays open until it times out. nats-server 2.15.1 syncs a batch once, 2.14 each message.
+ * batch that stops half way stays open until it times out. The broker syncs a batch once.
  */
 import { type Msg, type MsgHdrs, type NatsConnection, nuid } from '@nats-io/nats-core';
 import { z } from 'zod';

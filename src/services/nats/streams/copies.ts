@@ -14,8 +14,7 @@ import {
   streams,
 } from '../../../domain/wire/subjects.ts';
 import type { Copies, HeldCopy, Silent } from '../../ports.ts';
-import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
-import { type GatedBroker, silence } from '../connection/gated-broker.ts';
+import { type GatedBroker, lacksConsumer, silence } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 import { countsOf, pageOfAll, removeSubjects } from './entries.ts';
 import type { RestoreMark } from './restore-mark.ts';
@@ -136,7 +135,7 @@ export function natsCopies({
     async consumerInfo({ member }) {
       const durable = deliveryConsumer(member);
       const info = await broker.api(`CONSUMER.INFO.${stream}.${durable}`, {}, consumerSchema);
-      if (info.kind === 'refused' && info.code === String(CONSUMER_NOT_FOUND)) return { kind: 'absent' };
+      if (lacksConsumer(info)) return { kind: 'absent' };
       if (info.kind !== 'reply') return silence(info);
       const { ack_floor, delivered, num_pending, num_ack_pending } = info.value;
       const floor = num_ack_pending === 0 ? delivered.stream_seq : ack_floor.stream_seq;

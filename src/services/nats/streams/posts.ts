@@ -7,8 +7,7 @@ import { EPOCH_METADATA } from '../../../domain/wire/epoch.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import { chatOfChannel, chatSubject, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
 import type { ConsumerInfo, DeliveredPost, Posts, Silent, StoredPost } from '../../ports.ts';
-import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
-import { type GatedBroker, silence } from '../connection/gated-broker.ts';
+import { type GatedBroker, lacksConsumer, silence } from '../connection/gated-broker.ts';
 import { ackDenial } from './acks.ts';
 import { readByLeader } from './leader-reads.ts';
 import { type Pull, startPull } from './pull.ts';
@@ -74,7 +73,7 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
           ? { kind: 'opened', ...consumerInfoOf(info.value), made: false }
           : silence(answered);
       }
-      if (info.kind !== 'refused' || info.code !== String(CONSUMER_NOT_FOUND)) return silence(info);
+      if (!lacksConsumer(info)) return silence(info);
       const made = await broker.api(
         `CONSUMER.CREATE.${consumer}`,
         { stream_name: stream, config: remade(floor), action: 'create' },

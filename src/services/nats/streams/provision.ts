@@ -23,6 +23,7 @@ import {
   parseDriverError,
   STREAM_NOT_FOUND,
 } from '../connection/driver-errors.ts';
+import { askOfConsumer } from './missing-consumer.ts';
 
 export type ProvisionOutcome =
   /** `created`: the parts that were missing. */
@@ -113,7 +114,7 @@ async function piecesOf(asked: Asked, timeoutMs: number): Promise<Piece[][]> {
     }),
   );
   const consumers = standingConsumers(options.space).map(({ stream, config }) =>
-    consumerPiece(manager, stream, config),
+    consumerPiece(connection, manager, stream, config),
   );
   return [streams, consumers];
 }
@@ -128,17 +129,32 @@ function leaseLifetime({ leaseTtlMs }: LayoutOptions, maxAge: number, wanted: St
   return { duplicate_window, subject_delete_marker_ttl, ...(leaseTtlMs === undefined && { max_age }) };
 }
 
-function consumerPiece(manager: JetStreamManager, stream: string, wanted: ConsumerLayout): Piece {
+function consumerPiece(
+  connection: NatsConnection,
+  manager: JetStreamManager,
+  stream: string,
+  wanted: ConsumerLayout,
+): Piece {
   const name = wanted.durable_name;
   // A consumer that replaces a lost one starts where that one was.
   const { deliver_policy: _, ...compared } = wanted;
   return {
     what: `consumer ${name} on ${stream}`,
     wanted: compared,
-    look: async () =>
-      (await unless([CONSUMER_NOT_FOUND, STREAM_NOT_FOUND], () => manager.consumers.info(stream, name)))?.config,
+    look: () => unless([STREAM_NOT_FOUND], () => consumerConfig(connection, manager, stream, name)),
     make: async () => (await manager.consumers.add(stream, wanted)).config,
   };
+}
+
+/** Undefined if the stream has no such consumer. */
+export function consumerConfig(
+  connection: NatsConnection,
+  { consumers }: JetStreamManager,
+  stream: string,
+  name: string,
+): Promise<object | undefined> {
+  const ask = () => unless([CONSUMER_NOT_FOUND], async () => (await consumers.info(stream, name)).config);
+  return askOfConsumer(connection, ask, (config) => config === undefined);
 }
 
 async function look(

@@ -18,7 +18,7 @@ const streamSchema = assetSchema.extend({
     .optional(),
 });
 const reportSchema = z.object({
-  server: z.object({ name: z.string(), id: z.string(), ver: z.string().optional() }),
+  server: z.object({ name: z.string(), id: z.string() }),
   data: z.object({
     disabled: z.boolean().optional(),
     config: z.object({ sync_always: z.boolean().optional(), max_storage: z.number().optional() }).default({}),
@@ -45,7 +45,6 @@ type NodeName = { readonly name: string; readonly id: string };
 
 export interface NodeStore {
   readonly node: string;
-  readonly version?: string | undefined;
   /** Its `max_file_store`, at which it refuses every write. */
   readonly size: number | undefined;
   /** Bytes of all its streams, without their Raft logs. */
@@ -149,7 +148,6 @@ export function readNodes(replies: readonly unknown[], names: readonly string[] 
     off: all.flatMap(({ server: { name, id }, data }) => (data.disabled ? { name, id } : [])),
     stores: reports.map((report) => ({
       node: report.server.name,
-      version: report.server.ver,
       size: report.data.config.max_storage,
       used: report.data.storage,
       streams: Object.fromEntries(streamsOf(report).map(({ name, state }) => [name, state?.bytes ?? 0])),

@@ -5,7 +5,6 @@
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { isAtLeast, TELLS_STOPPED_STORES } from '../../../domain/launcher/versions.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { whyOf } from '../connection/driver-errors.ts';
 
@@ -19,7 +18,7 @@ export type StoreHealth =
   | { readonly kind: 'unknown'; readonly why: string };
 
 const healthSchema = z.object({
-  server: z.object({ ver: z.string(), name: z.string().optional(), cluster: z.string().optional() }),
+  server: z.object({ name: z.string().optional(), cluster: z.string().optional() }),
   data: z.object({
     status: z.string(),
     error: z.string().optional(),
@@ -85,8 +84,5 @@ export function readHealth(reply: unknown): StoreHealth {
   // The server also reports an error for an account that has no store yet.
   if (data.status !== 'ok' && (errors.length > 0 || !data.errors?.length))
     return { kind: 'unknown', why: errors[0]?.error ?? data.error ?? `the broker says "${data.status}"` };
-  if (!isAtLeast(server.ver, TELLS_STOPPED_STORES)) {
-    return { kind: 'unknown', why: `nats-server ${server.ver} does not report this; ${TELLS_STOPPED_STORES} does` };
-  }
   return { kind: 'told', stopped };
 }
