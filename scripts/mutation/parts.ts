@@ -57,12 +57,15 @@ export const PARTS: Readonly<Record<string, Part>> = {
   'held-posts': {
     about: 'which posts the MCP server holds, shows again and confirms',
     files: [
-      'connectors/mcp/held-post.ts',
+      'connectors/mcp/post-state.ts',
+      'connectors/mcp/post-record.ts',
+      'connectors/mcp/holding-connection.ts',
+      'connectors/mcp/confirm-posts.ts',
       'connectors/mcp/held-check.ts',
       'connectors/mcp/confirm-explicit.ts',
       'connectors/mcp/hold-reports.ts',
     ],
-    tests: ['unit/mcp/{confirm-explicit,held-check,hold-reports,holds,orphans,slow-holder}'],
+    tests: ['unit/mcp/{confirm-explicit,held-check,hold-reports,holds,orphans,post-record,slow-holder}'],
     simulations: [],
   },
   routing: {

@@ -9,6 +9,7 @@ import type { WithAgent } from '../connection.ts';
 import type { ConfirmExplicit } from './confirm-explicit.ts';
 import type { Item } from './keeper.ts';
 import { parameters, WRITES } from './parameters.ts';
+import { wasKept } from './post-state.ts';
 import { fitting } from './shown.ts';
 
 export const confirmTool = {
@@ -43,9 +44,10 @@ export class McpConfirm {
   }
 
   async confirm(names: readonly string[]): Promise<Answer> {
-    const items = [...new Set(this.#keeper.named(names))];
+    const { record } = this.#keeper;
+    const items = [...new Set(names.map((name) => record.withName(name).item))];
     const awaited = await this.#awaited(items.filter(({ page }) => page.sender_waits));
-    const kept = awaited.filter((item) => !this.#keeper.wasKept(item));
+    const kept = awaited.filter((item) => !wasKept(record.get(item.receipt)));
     const notes = kept.length > 0 ? [KEPT] : [];
     const declined = awaited.filter((item) => !kept.includes(item));
     try {
@@ -56,8 +58,8 @@ export class McpConfirm {
     }
     await this.#keeper.confirm(items.filter((item) => !kept.includes(item)).map(({ receipt }) => receipt));
     const receipts = kept.map(({ receipt }) => receipt);
-    this.#keeper.noteKept(kept);
-    const unconfirmed = this.#keeper.shown.length - this.#keeper.shelved.length;
+    record.change(kept, { type: 'confirm.refused' });
+    const unconfirmed = record.shown.length - record.shelved.length;
     return kept.length === 0 ? { unconfirmed } : { unconfirmed, kept: fitting(receipts, 1 / 2), note: notes.join(' ') };
   }
 

@@ -105,7 +105,7 @@ export class McpInbox {
         if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
         const { ended = [] } = (await this.#setting.session?.exchange({})) ?? {};
         const unconfirmed = (): Item[] => {
-          const shelved = new Set(this.explicit?.shelved);
+          const shelved = new Set(this.explicit?.record.shelved);
           return keeper.shown.filter((item) => (item.isAddressed || !input.addressed) && !shelved.has(item));
         };
         if (input.again === true) keeper.repeat(unconfirmed());
@@ -117,7 +117,7 @@ export class McpInbox {
         const { items, answer } = await answerOf(agent, keeper, asked);
         const coming = new Set([...items, ...keeper.due].map(({ receipt }) => receipt));
         const hidden = unconfirmed().filter(({ receipt }) => !coming.has(receipt));
-        if (answer.unconfirmed) answer.unconfirmed -= this.explicit?.shelved.length ?? 0;
+        if (answer.unconfirmed) answer.unconfirmed -= this.explicit?.record.shelved.length ?? 0;
         const { noted, markNamed } = this.#namingEnds(namingAgain(answer, hidden.length), ended);
         taken = { items, answer: input.addressed === true ? await namingQuota(noted, agent) : noted };
         if (!signal.aborted) await markNamed();
@@ -164,7 +164,7 @@ export class McpInbox {
 
   /** The fetched jobs whose end a session has yet to learn. */
   get #unnamed(): Record<'cancelled' | 'withdrawn', Item[]> {
-    const { cancelled = [], withdrawn = [] } = (this.#setting.session && this.explicit) ?? {};
+    const { cancelled = [], withdrawn = [] } = (this.#setting.session && this.explicit?.record) ?? {};
     return { cancelled, withdrawn };
   }
 
@@ -180,7 +180,7 @@ export class McpInbox {
     }
     noted = namingJobs(noted, 'ended', ended);
     const markNamed = async (): Promise<void> => {
-      this.explicit?.endsNamed(named);
+      this.explicit?.record.markEndsReported(named);
       if (noted.ended !== undefined) await this.#setting.session?.exchange({ forget: noted.ended });
     };
     return { noted, markNamed };

@@ -57,17 +57,17 @@ export interface Keeper {
 /** How much longer than its wait a take may spend on orphans. The next call goes on with them. */
 const ORPHANS_MS = 5_000;
 
-/** Takes posts without the orphans and those that the keeper `adopts`, and takes again if it got nothing else. */
+/** Takes posts without the orphans and those that the keeper absorbs, and takes again if it got nothing else. */
 export async function takeWanted(
   waitMs: number,
   take: (waitMs: number) => Promise<readonly Surfaced[]>,
-  adopts: (post: Surfaced) => Promise<boolean> = async () => false,
+  absorb: (post: Surfaced) => Promise<boolean> = async () => false,
 ): Promise<Surfaced[]> {
   const until = performance.now() + waitMs;
   const filter = new OrphanFilter();
   for (;;) {
     const posts = await take(Math.max(0, until - performance.now()));
-    const skipped = await Promise.all(posts.map(async (post) => (await adopts(post)) || filter.skips(post)));
+    const skipped = await Promise.all(posts.map(async (post) => (await absorb(post)) || filter.skips(post)));
     const wanted = posts.filter((_, at) => !skipped[at]);
     if (wanted.length > 0 || posts.length === 0 || performance.now() > until + ORPHANS_MS) return wanted;
   }

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { RECENT_MAX } from '../../../src/connectors/mcp/keeper.ts';
 import { inFakeTime } from '../../support/fake-time.ts';
-import { confirmer, idle, idsOf, WAYS } from '../../support/mailbox.ts';
+import { confirmer, idle, idsOf, knows, named, WAYS } from '../../support/mailbox.ts';
 
 const notHeld = (count: number) => ({ code: 'mcp.not-held', facts: { count } });
 const pendingAgain = (count: number) => ({ code: 'mcp.pending-again', facts: { count } });
@@ -12,12 +12,17 @@ describe.each(WAYS)('a post that is taken as %s', (way) => {
   it('stays pending and held until the model confirms it, and then the server lets go of everything', async () => {
     const { mailbox, keeper, show } = confirmer();
     const [first, second] = await show(way, 'first', 'second');
-    expect(keeper).toMatchObject({ isExplicit: true, due: [], cancelled: [], aheadCount: way === 'ahead' ? 2 : 0 });
+    expect(keeper).toMatchObject({
+      isExplicit: true,
+      due: [],
+      record: { cancelled: [] },
+      aheadCount: way === 'ahead' ? 2 : 0,
+    });
     expect(mailbox).toMatchObject({ pending: ['first', 'second'], reported: ['first', 'second'] });
 
     await keeper.confirm([first.receipt]);
     await idle();
-    expect(keeper).toMatchObject({ held: [second.receipt], shown: [second], cancelled: [] });
+    expect(keeper).toMatchObject({ held: [second.receipt], shown: [second], record: { cancelled: [] } });
     expect(mailbox).toMatchObject({ pending: ['second'], reported: ['second'] });
     expect(mailbox.pulled).toEqual(way === 'copy' ? ['second'] : []);
 
@@ -80,7 +85,7 @@ describe.each(WAYS)('a post that is taken as %s', (way) => {
     keeper.repeat(items);
     keeper.withdraw([items[0].receipt]);
     keeper.repeat(items);
-    expect([idsOf(keeper.due), keeper.cancelled]).toEqual([['allowed'], []]);
+    expect([idsOf(keeper.due), keeper.record.cancelled]).toEqual([['allowed'], []]);
     expect(mailbox.pulled).not.toContain('barred');
     await expect(keeper.confirm(['barred'])).rejects.toMatchObject(pendingAgain(1));
     expect(mailbox.pending).toEqual(['barred', 'allowed']);
@@ -104,9 +109,9 @@ describe('the name of a post', () => {
     await expect(keeper.confirm(['same'])).rejects.toMatchObject(notHeld(2));
     expect(mailbox.pending).toHaveLength(2);
     await keeper.confirm([newer.receipt]);
-    expect(keeper.named(['same', newer.receipt])).toEqual([older, newer]);
+    expect(named(keeper, ['same', newer.receipt])).toEqual([older, newer]);
     await keeper.confirm(['same']);
-    expect([mailbox.pending, keeper.named(['same'])]).toEqual([[], [older]]);
+    expect([mailbox.pending, named(keeper, ['same'])]).toEqual([[], [older]]);
   });
 
   it('is forgotten after many later posts have ended, but never while the post is held', async () => {
@@ -322,7 +327,7 @@ describe('a reply that ask shows', () => {
     const { mailbox, keeper, agent, settle } = confirmer();
     const { print, receipt } = mailbox.send('reply');
     const [ahead] = (await agent.findAddressed({})).items;
-    expect([keeper.knows(print), keeper.keepShown(agent, print, { isHeard })]).toEqual([false, undefined]);
+    expect([knows(keeper, print), keeper.keepShown(agent, print, { isHeard })]).toEqual([false, undefined]);
     expect(keeper.keepShown(agent, print, { ahead, isHeard })).toBe(receipt);
     expect(repeats(keeper.due)).toEqual([['reply', true]]);
     await settle(keeper.due);
@@ -336,6 +341,6 @@ describe('a reply that ask shows', () => {
     const items = await show('copy', 'confirmed', 'shown');
     await keeper.confirm(['confirmed']);
     for (const { print, receipt } of items) expect(keeper.keepShown(agent, print, { isHeard: true })).toBe(receipt);
-    expect([keeper.due, idsOf(keeper.shown), keeper.knows('another')]).toEqual([[], ['shown'], false]);
+    expect([keeper.due, idsOf(keeper.shown), knows(keeper, 'another')]).toEqual([[], ['shown'], false]);
   });
 });

@@ -1,9 +1,9 @@
-/** The life of a post in a server with `--confirm explicit`: its states, and the one function that changes them. */
+/** The states of one post in the record, and the one function that changes them. `post-record.ts` defines the words. */
 import type { AddressedPost, Surfaced } from '../../client/client.ts';
 import type { EntryName } from '../../domain/wire/ops/pending.ts';
 import type { Item } from './keeper.ts';
 
-/** What keeps a post from the agent's other readers: a report to the daemon while it is `ahead` of its copy, or that copy. */
+/** What keeps a post from the agent's other readers: a report to the daemon while it is ahead, and then its copy. */
 export type Claim =
   { readonly kind: 'ahead'; readonly post: AddressedPost } | { readonly kind: 'copy'; readonly post: Surfaced };
 
@@ -12,7 +12,7 @@ export type Claim =
  * - `shown`: the model has seen it.
  * - `repeating`: the model may have seen it, and the next answer shows it again.
  */
-export interface OpenPost {
+export interface HeldPost {
   readonly state: 'unseen' | 'shown' | 'repeating';
   readonly item: Item;
   readonly claim: Claim;
@@ -22,7 +22,6 @@ export interface OpenPost {
   readonly isHeard: boolean;
   /** `confirm` has left it pending once, because its sender waits for a reply. */
   readonly wasKept?: boolean;
-  /** A person has stopped a turn since it was shown, and has not prompted again. No answer shows or counts it. */
   readonly isShelved?: boolean;
 }
 
@@ -37,7 +36,7 @@ export interface EndedPost {
   readonly entry: EntryName | undefined;
 }
 
-export type HeldPost = OpenPost | EndedPost;
+export type RecordedPost = HeldPost | EndedPost;
 
 export type Ending = 'post.ended' | 'post.cancelled' | 'post.withdrawn';
 
@@ -48,8 +47,8 @@ export type Change =
   | { readonly type: 'copy.came'; readonly copy: Surfaced }
   | { readonly type: Ending; readonly entry: EntryName | undefined };
 
-export function changed(post: HeldPost, change: Change): HeldPost {
-  if (!isOpen(post)) return change.type === 'inbox.answered' ? { ...post, state: 'ended' } : post;
+export function changed(post: RecordedPost, change: Change): RecordedPost {
+  if (!isHeld(post)) return change.type === 'inbox.answered' ? { ...post, state: 'ended' } : post;
   switch (change.type) {
     case 'inbox.answered':
       return { ...post, state: 'shown' };
@@ -81,11 +80,13 @@ export function changed(post: HeldPost, change: Change): HeldPost {
 
 const isJob = ({ isAddressed, page }: Item): boolean => isAddressed && (!page.reply_to || page.sender_waits === true);
 
-export const isOpen = (post: HeldPost | undefined): post is OpenPost => post !== undefined && 'claim' in post;
+export const isHeld = (post: RecordedPost | undefined): post is HeldPost => post !== undefined && 'claim' in post;
+
+export const wasKept = (post: RecordedPost | undefined): boolean => isHeld(post) && post.wasKept === true;
 
 /** How the daemon knows the post. Undefined for a copy that was delivered while no daemon named the store's epoch. */
-export function entryOf(post: HeldPost): EntryName | undefined {
-  if (!isOpen(post)) return post.entry;
+export function entryOf(post: RecordedPost): EntryName | undefined {
+  if (!isHeld(post)) return post.entry;
   const { claim } = post;
   if (claim.kind === 'copy') return claim.post.entry?.();
   return { key: claim.post.key, channel: claim.post.msg.channel, seq: claim.post.seq };
