@@ -29,7 +29,8 @@ export interface AgentConnectionOptions extends CredentialSource {
   readonly tls?: { readonly caFile?: string; readonly ca?: string };
 }
 
-export const REFUSED = 'the broker refuses the credential: the agent was retired or rotated, or its grant was narrowed';
+export const REFUSED =
+  'the broker refuses the credential: the agent was retired or rotated, or its grant was narrowed, or a backup was restored';
 
 export type Connection = ActorRefFrom<typeof connectionMachine>;
 
@@ -146,6 +147,11 @@ export class AgentConnection {
     }
     await credentials.read();
     if (credentials.isLast && watchOf(connection).isRefused()) this.#giveUp(error);
+  }
+
+  /** Whether the broker has refused the credential for so long that the agent must not go on working. */
+  get isShutOut(): boolean {
+    return this.#actor.getSnapshot().hasTag('shutOut');
   }
 
   get #isOverdue(): boolean {

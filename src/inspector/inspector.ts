@@ -30,6 +30,7 @@ import { Viewers } from './viewers.ts';
 export interface InspectorOptions {
   /** Such as delivery, up or manager. */
   readonly process: string;
+  readonly root: string;
   readonly space: string;
   readonly scenes?: readonly string[] | undefined;
   readonly tap: Tap;
@@ -97,7 +98,7 @@ export class Inspector implements Site {
     const { rest, query } = this.#admitted(path);
     if (rest === undefined) return NO_TOKEN;
     const { tap, exhibit } = this.#options;
-    if (rest === 'overview') return json(overviewOf(tap, exhibit()));
+    if (rest === 'overview') return json(overviewOf(tap, exhibit(), this.#options));
     if (rest === 'room') return json(await roomOf(exhibit()));
     if (rest === 'members') return json(await membersOf(exhibit(), new URLSearchParams(query).get('search') ?? ''));
     const file = this.#files.get(rest);

@@ -1,16 +1,22 @@
 /** Collects the figures of the overview page. Nothing is read unless a page asks. */
+import { resolve } from 'node:path';
 import type { AnyMachineSnapshot } from 'xstate';
 import type { Overview, RankingAnswer, StoreRoom } from '../domain/inspector/overview.ts';
 import { shownName, shownText } from '../domain/inspector/show.ts';
 import { sizeText } from '../domain/sizes.ts';
 import { describeRoom, refusedPosts } from '../domain/storage/room-words.ts';
+import { word } from '../domain/terminal-text.ts';
 import type { Exhibit } from './metrics.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
 
 const MACHINES: ReadonlySet<string> = new Set(['daemon', 'lease', 'broker-watch', 'credential']);
 
-export function overviewOf(tap: Tap, exhibit: Exhibit | undefined): Overview {
+export function overviewOf(
+  tap: Tap,
+  exhibit: Exhibit | undefined,
+  { root, space }: { root: string; space: string },
+): Overview {
   const counts = Object.entries(exhibit?.counts() ?? {});
   const total = (name: string) => counts.reduce((sum, [key, n]) => (key.split('{')[0] === name ? sum + n : sum), 0);
   // A manager in the same process has a lease of its own.
@@ -23,6 +29,7 @@ export function overviewOf(tap: Tap, exhibit: Exhibit | undefined): Overview {
   const why = exhibit?.why?.();
   return {
     at: Date.now(),
+    place: `--root ${word(resolve(root))} --space ${word(space)}`,
     ready: (exhibit?.delivers?.() ?? exhibit?.ready()) === true,
     standsBy: standsBy(lease && tap.snapshotOf(lease.session)),
     why: why && shownText(why),

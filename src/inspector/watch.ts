@@ -61,8 +61,8 @@ export function watchProcess(options: WatchOptions): Watch | undefined {
   }
   if (steps) logSteps(tap, journal);
   if (inspect !== undefined) {
-    const { space, scenes } = options;
-    const inspector = new Inspector({ process: what, space, scenes, tap, exhibit: () => shown });
+    const { root, space, scenes } = options;
+    const inspector = new Inspector({ process: what, root, space, scenes, tap, exhibit: () => shown });
     const door = openDoor({
       process: what,
       journal,

@@ -52,7 +52,7 @@ export interface Resigned {
 
 /**
  * If it is interrupted, nobody is shut out, and the next call continues.
- * @throws Plane3Error `keys.unsent`, `keys.unsigned`, `keys.in-use`, `agent.list`
+ * @throws Plane3Error `keys.unsent`, `keys.unsigned`, `keys.in-use`, `keys.one-account`, `agent.list`
  */
 export async function resignAll(ports: KeyPorts, { all = false, step }: ResignRequest): Promise<Resigned> {
   const { keyring } = ports;

@@ -95,6 +95,39 @@ it('a page that is opened after a burst of posts shows the present state of each
   await picture('1-present');
 });
 
+it('a paused view keeps what it shows, although the steps before it were dropped', async () => {
+  await open(`${daemon}#hand-off`);
+  await shows('#steps', /Copies\.Storing/);
+  await shows('#standing', /Copies\.Idle/);
+  await page.click('#pause');
+  const view = () => Promise.all([...['#when', '#standing', '#context', '#tree'].map(textOf), litStates()]);
+  await expect.poll(litStates, { timeout: WAIT_MS }).not.toEqual([]);
+  const paused = await view();
+  await cotal('post team.ops later --as alice');
+  const moment = Number(await page.inputValue('#slider'));
+  await until(async () => Number(await page.getAttribute('#slider', 'max')) > moment, 'no later step', WAIT_MS);
+  await picture('9-paused');
+  expect(await view()).toEqual(paused);
+});
+
+it('with Shift, the arrow keys go to the nearest change of state, and the page says so', async () => {
+  for (const name of ['one', 'two', 'three']) await cotal(`agent add ${name} --join team.new`);
+  await open(`${daemon}#daemon`);
+  await shows('#steps', /Serving/);
+  const states = () => textOf('#steps tr[aria-current=true] td:last-child');
+  await page.keyboard.press('ArrowLeft');
+  expect(await states()).toMatch(/^[^→]+$/);
+  await page.keyboard.press('Shift+ArrowLeft');
+  const [last, when] = [await states(), await textOf('#when')];
+  expect(last).toContain('→');
+  await picture('11-shift');
+  await page.keyboard.press('Shift+ArrowLeft');
+  expect(await states()).toContain(`→ ${last.split(' → ')[0]}`);
+  await page.keyboard.press('Shift+ArrowRight');
+  expect(await textOf('#when')).toBe(when);
+  expect(await textOf('#keys')).toContain('Shift');
+});
+
 it('a page that is opened after a burst of posts says that steps were dropped', async () => {
   await open(`${daemon}#fanout`);
   await shows('#dropped:visible', /^[1-9]\d* records dropped$/);
@@ -209,4 +242,26 @@ it('after the daemon has stopped, its chart shows the end, another chart says wh
   };
   await expect.poll(offCenter, { timeout: WAIT_MS }).toBeLessThan(10);
   await picture('6-missing');
+});
+
+it('a page that is cut off names cotal inspect in each view, and says so if another process refuses its address', async () => {
+  const start = async (port) =>
+    expect((await cotal(`up --detach --inspect ${port}`)).stdout).toContain('"cotal inspect');
+  await start(new URL(daemon).port);
+  await open(`${await addressOf('delivery')}#daemon`);
+  await shows('#link', /^live$/);
+  expect(await page.isVisible('#again')).toBe(false);
+  await cotal('down delivery');
+  await shows('#again:visible', /cotal inspect/);
+  await picture('10-gone');
+  await start(new URL(daemon).port);
+  await shows('#link', /no longer valid, as after a restart/);
+  await picture('10-refused');
+  await page.click('#overview-tab');
+  await shows('#verdict h1', /no longer valid/);
+  await picture('10-overview');
+  const [, ...words] = (await textOf('#again:visible code')).split(' ');
+  expect((await ws.run([...words, '--json'], { cwd: '/', env: { COTAL_ROOT: '' } })).json().url).toBe(
+    await addressOf('delivery'),
+  );
 });

@@ -142,7 +142,10 @@ it(
       const mark = (await page.locator('.opened .bad').count()) > 0 ? '✗' : '!';
       shown.push([mark, name, ...(await page.locator('.opened :is(.status, code)').allInnerTexts())]);
     }
-    expect(shown).toEqual(STUCK);
+    const where = `--root ${ws.root} --space main`;
+    expect(shown).toEqual(STUCK.map((row) => row.with(-1, `${row.at(-1)} ${where}`)));
+    const [, ...words] = shown[0].at(-1).split(' ');
+    expect(await ws.run(words, { cwd: '/', env: { COTAL_ROOT: '' } })).toMatchObject({ code: 0 });
     expect(await (await fetch(`${url}members`)).text()).not.toContain('secret');
     expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 10, matching: 1 });
   },

@@ -28,7 +28,7 @@ import {
 } from '../support/damaged-workspace.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { Runbook } from '../support/runbook.ts';
-import { blocksOf, flipBit } from '../support/store-files.ts';
+import { blocksOf, flipBit, recordsOf } from '../support/store-files.ts';
 import { until } from '../support/until.ts';
 import { runs } from '../support/workstation.ts';
 
@@ -101,6 +101,27 @@ it("a damaged copy loses no post, neither its member's nor another's, through a 
   expect(await inbox('carol', 'solo')).toEqual([...CAROLS, 'carol-3']);
   expect(said).toContain('files of DLV_main are damaged');
   expect(await failingChecks()).toEqual([]);
+  await expectNothingBack();
+});
+
+it('a file of DLV that a running broker has cut off is rebuilt once, and then no confirmed post comes again', async () => {
+  copyOf('stopped');
+  const path = blocksOf(ws.root, 'DLV_main').find((each) => readFileSync(each).includes('bob-2'));
+  const bytes = readFileSync(path);
+  const record = recordsOf(bytes).find((each) => each.includes('bob-2'));
+  record.fill(0);
+  writeFileSync(path, bytes);
+  // Without the check, the broker meets the damage as it does if that happens while it runs.
+  await up('', { COTAL_STORE_CHECK: 'off' });
+  await until(() => !readFileSync(path).includes(record), 'the file is not cut off', 60_000);
+  await cotal('down');
+
+  expect(await up()).toContain('files of DLV_main are damaged');
+  expect(await inbox('bob', 'team')).toEqual(BOBS);
+  expect(await inbox('carol', 'solo')).toEqual(CAROLS);
+  await cotal('down');
+  expect(await up()).toBe('');
+  expect(await inbox('bob', 'team')).toEqual([]);
   await expectNothingBack();
 });
 

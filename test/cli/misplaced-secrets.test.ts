@@ -3,6 +3,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { inspect } from 'node:util';
 import { beforeAll, expect, it } from 'vitest';
 import { Plane3Error } from '../../src/client/client.ts';
+import { shownName, shownText } from '../../src/domain/inspector/show.ts';
 import { readCreds } from '../../src/manager/embed.ts';
 import { newToken } from '../../src/provider/engine/keys.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -67,6 +68,22 @@ it('an error of the libraries hides them too, and keeps names that only resemble
   }
   const path = `/keyJournals.d/chat_live_feed/at_live_event/${readCreds(creds, '').publicKey}.creds`;
   expect(new Plane3Error('credential.unreadable', { path, reason: '' }).facts.path).toBe(path);
+});
+
+it.each(['surveyJobRunner', btoa('{"job":17,"try":"first"}'), 'chat_live_202701061200.txt', 'at_live_event'])(
+  'errors and the inspector show the ordinary name %s',
+  (name) => {
+    expect(new Plane3Error('agent.no-credential', { name, path: '' }).help).toContain(`cotal agent add ${name}"`);
+    expect([shownName(name), shownText(`no ${name} here`)]).toEqual([name, `no ${name} here`]);
+  },
+);
+
+it('errors and the inspector hide a token that is cut short, and a whole one inside a word', () => {
+  const token = newToken('at_live');
+  for (const name of [token.slice(0, 24), `my${token}`, `my_${token}`]) {
+    const { message } = new Plane3Error('agent.no-credential', { name, path: '' });
+    expect(message + shownName(name) + shownText(name)).not.toContain(token.slice(8, 20));
+  }
 });
 
 it.each([

@@ -41,6 +41,9 @@ it('after a restore, a leaked credential and a later agent are refused, and a ne
   const url = await up();
   for (const creds of [leaked, late])
     await expect(connectAgent({ url, creds })).rejects.toThrow(/revoked|authorization/i);
+  await expect(connectAgent({ url, creds: leaked })).rejects.toMatchObject({
+    help: expect.stringContaining('restoring a backup'),
+  });
   expect(stderr).toContain('export each file again');
   const bob = await connectAgent({ url, creds: await exported('bob') });
   expect(await bob.pendingCount().finally(() => bob.close())).toMatchObject({ pending: 1 });

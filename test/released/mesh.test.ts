@@ -2,6 +2,7 @@
 import { cpSync, existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { openWorkstation, resignAgents } from '../../src/manager/embed.ts';
 import { startBroker, stopBroker } from '../../src/services/local/broker/broker.ts';
 import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { accountsOf, addPlaneAccount, meshKeys } from '../../src/services/local/keys/auth-store.ts';
@@ -130,4 +131,14 @@ it('on the user’s own server, the steps of cotal up convert one NATS account t
   await mesh.up();
   await mesh.expectPending();
   await expectTwoAccounts();
+});
+
+it('agent resign is refused on a space with one account, whose key stays', async () => {
+  const { url } = await brokerOfOneAccount(ws.root);
+  const before = (await keys()).space;
+  const station = await openWorkstation({ root: ws.root, space: 'main', url });
+  onTestFinished(() => station.close());
+  for (const asked of [{}, { all: true }, { step: 'sign' }])
+    await expect(resignAgents(station, asked)).rejects.toMatchObject({ code: 'keys.one-account' });
+  expect((await keys()).space.signingKeys).toEqual(before.signingKeys);
 });

@@ -175,7 +175,8 @@ export const define: Define = (command, frame) => {
         },
         onUp: (report) => {
           progress.stop();
-          const text = textOf(report, space, flags.detach !== true);
+          const inspect = port === undefined ? '' : '\n  "cotal inspect" opens its inspector.';
+          const text = textOf(report, space, flags.detach !== true) + inspect;
           call.out.answer(report, adviceInWorkspace(text, call.shared), 'up.ready');
         },
       });

@@ -37,10 +37,15 @@ export const keyErrors = defineErrors({
     template: 'cannot export to {path}: {reason}',
     help: 'The agent and its credential are unchanged.',
   },
+  'keys.one-account': {
+    kind: 'refuse',
+    template: 'space {space} has one account, whose signing key cannot be replaced',
+    help: 'Nothing was changed. Convert the space first: "cotal up" does so, or names the steps.',
+  },
   'agent.refused': {
     kind: 'refuse',
     template: 'the servers refuse the credential that this workspace has for agent {principal}',
-    help: 'Nothing was written. If this is an older copy of the workspace, use the current one. Otherwise "cotal agent rotate {principal}" issues a new credential, unless the agent is retired.',
+    help: 'Nothing was written. If this is an older copy of the workspace, use the current one. If a "cotal agent grant" has failed or was interrupted, repeat it while a delivery daemon runs. Otherwise "cotal agent rotate {principal}" issues a new credential, unless the agent is retired.',
   },
   'agent.replaced': {
     kind: 'refuse',

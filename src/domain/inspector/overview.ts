@@ -4,6 +4,8 @@ import type { Judged } from '../verdict.ts';
 export interface Overview {
   /** Milliseconds since the epoch, as is `credentialExpiresAt`. */
   readonly at: number;
+  /** The options with which a command finds this mesh from any directory. */
+  readonly place: string;
   readonly ready: boolean;
   /** The daemon waits for a lease that another one holds. */
   readonly standsBy: boolean;

@@ -2,6 +2,7 @@
  * Makes the copy of a context or event that may be shown. It contains only listed fields and says how many were left
  * out. Long lists are cut and say how long they were.
  */
+import { KEY_FORMS } from '../errors/key-forms.ts';
 import { type Shown, shownFields, verdictFields } from './fields.ts';
 
 export type ShownValue = null | boolean | number | string | ShownValue[] | { [field: string]: ShownValue };
@@ -33,12 +34,9 @@ const LONGEST_NAME = 256;
 
 /** Characters of an identifier: subjects, keys, members, codes, delays, state names. */
 const NAME = /^[\w.:/>*@=+#()\- $]*$/;
-/** Patterns of secrets: JWTs, nkey seeds, tokens of the provider plane, key material. */
+/** Patterns of secrets: the keys and tokens of plane3, and what other programs' secrets look like. */
 const SECRETS = [
-  /eyJ[\w-]{6,}(?:\.[\w-]+)*/g,
-  /\bS[A-Z][A-Z2-7]{40,}\b/g,
-  /\b(?:rk|at|nt)_live_\w+/g,
-  /-{3,}\s?BEGIN[\s\S]*/g,
+  ...KEY_FORMS,
   /\b(?:bearer|basic)\s+\S+/gi,
   /\b(?:token|secret|password|passwd|pwd|seed|jwt|key)\s*[=:]\s*\S+/gi,
   /\/\/[^/\s@]*@/g,

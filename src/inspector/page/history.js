@@ -36,6 +36,8 @@ export class History {
   #archived = 0;
   /** While the past is looked at, ten times as many records are kept. */
   isPaused = false;
+  /** The states that are shown for the moment of a pause, by session. @type {{ moment: number, states: Map<string, Standing | undefined> } | undefined} */
+  #held;
 
   /** @param {any} frame a message from the socket, as written by frames.ts */
   hear(frame) {
@@ -74,12 +76,30 @@ export class History {
   }
 
   /**
+   * Keeps the states of a moment as they are. They could not be found again later, because the steps that led to them may be dropped.
+   * @param {number | undefined} moment undefined to keep none
+   */
+  hold(moment) {
+    if (moment === this.#held?.moment) return;
+    const present = moment === this.last ? [...this.actors.values()] : [];
+    const states = new Map(present.map(({ session, now }) => [session, now]));
+    this.#held = moment === undefined ? undefined : { moment, states };
+  }
+
+  /**
    * The state of an actor at a moment; undefined if it did not exist yet.
    * @param {Actor} actor
    * @param {number} moment
-   * @returns {Standing | undefined}
    */
   at(actor, moment) {
+    const held = this.#held?.moment === moment ? this.#held.states : undefined;
+    const standing = held?.get(actor.session) ?? this.#find(actor, moment);
+    held?.set(actor.session, standing);
+    return standing;
+  }
+
+  /** @param {Actor} actor @param {number} moment @returns {Standing | undefined} */
+  #find(actor, moment) {
     if (moment >= this.last) return actor.now;
     if (actor.began > moment) return undefined;
     const before = this.steps.findLast(({ session, seq }) => session === actor.session && seq <= moment);

@@ -1,7 +1,7 @@
 // @ts-check
 /** The page of `cotal inspect`: keeps in touch with the process, and draws the view that the address names. */
 import { chartOf } from './chart.js';
-import { the } from './element.js';
+import { the, update } from './element.js';
 import { drawMachines, history } from './machines.js';
 import { drawMembers, openOnClick } from './members.js';
 import { drawOverview } from './overview.js';
@@ -28,7 +28,11 @@ let overview;
 let ranking = { kind: 'unknown', why: 'not read yet' };
 /** @type {import('../../domain/inspector/overview.ts').StoreRoom | undefined} */
 let room;
+/** The options that name the workspace and the space in a command. They are kept while the process does not answer. */
+let place = '';
 let isClosed = false;
+/** Another process has the port now, and does not know this page's token. */
+let isRefused = false;
 let isDue = false;
 
 /** Only a process with a daemon has an overview. */
@@ -60,11 +64,15 @@ function listen() {
 /** Undefined if there is no answer. @param {string} path @param {number} ms */
 const ask = (path, ms) =>
   fetch(path, { signal: AbortSignal.timeout(ms) })
-    .then((answer) => answer.json())
+    .then((answer) => {
+      isRefused = answer.status === 403;
+      return answer.json();
+    })
     .catch(() => undefined);
 
 async function readOverview() {
   overview = await ask('overview', ANSWER_MS);
+  place = overview?.place ?? place;
   plotRates(overview);
 }
 
@@ -94,10 +102,15 @@ function draw() {
   document.body.classList.toggle('gone', !isLive);
   // The limit can only be the reason if this page has never been connected.
   const unlinked = hello === undefined ? 'not connected: at most 8 pages can watch' : 'not connected';
+  const cutOff = isRefused
+    ? 'this address is no longer valid, as after a restart'
+    : 'the process has gone, or does not answer';
   Object.assign(the('link', HTMLElement), {
-    textContent: isLive ? 'live' : overview ? unlinked : 'the process has gone, or does not answer',
+    textContent: isLive ? 'live' : overview ? unlinked : cutOff,
     className: isLive ? 'badge good' : 'badge bad',
   });
+  the('again', HTMLElement).hidden = overview !== undefined;
+  update(the('inspect-command', HTMLElement), [new Text(`cotal inspect ${place}`)]);
   if (hello === undefined) return;
   the('process', HTMLElement).textContent = `${hello.process} · space ${hello.space} · pid ${hello.pid}`;
   Object.assign(the('dropped', HTMLElement), { hidden: dropped === 0, textContent: `${dropped} records dropped` });
@@ -108,8 +121,8 @@ function draw() {
   }
   if (!isOverview) return drawMachines(view());
   const daemon = [...history.actors.values()].findLast(({ machine }) => machine === 'daemon');
-  drawOverview(isLive ? overview : undefined, daemon?.ended === Infinity ? undefined : daemon?.now, room);
-  drawMembers(isLive ? ranking : { kind: 'unknown', why: 'the daemon does not answer' }, hello.space);
+  drawOverview(isLive ? overview : undefined, daemon?.ended === Infinity ? undefined : daemon?.now, room, isRefused);
+  drawMembers(isLive ? ranking : { kind: 'unknown', why: 'the daemon does not answer' }, place);
 }
 
 window.addEventListener('hashchange', draw);

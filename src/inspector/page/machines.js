@@ -72,6 +72,7 @@ const isListed = (actor, now) => history.lives(actor, now) || (staysListed(actor
 function draw() {
   const now = moment();
   history.isPaused = shown.moment !== undefined;
+  history.hold(shown.hasMoved ? shown.moment : undefined);
   element.slider.min = String(history.oldest);
   element.slider.max = String(history.last);
   element.slider.value = String(now);
@@ -173,8 +174,7 @@ function rowOf(step, isShown) {
     ...step.asked.map((id) => `asks ${id}`),
     ...step.said.map(({ to, event }) => `tells ${to} ${event.type}`),
   ];
-  const moved = step.from.join(' ∥ ') === step.now.states.join(' ∥ ');
-  const states = moved ? step.now.states.join(' ∥ ') : `${step.from.join(' ∥ ')} → ${step.now.states.join(' ∥ ')}`;
+  const states = `${changesState(step) ? `${step.from.join(' ∥ ')} → ` : ''}${step.now.states.join(' ∥ ')}`;
   const words = [
     String(step.seq),
     clock(step.at),
@@ -242,13 +242,18 @@ function goTo(seq) {
   draw();
 }
 
-/** Goes to the previous or next step that matches the filter. @param {-1 | 1} way */
-function walk(way) {
+/** @param {Step} step */
+const changesState = ({ from, now }) => from.join() !== now.states.join();
+
+/** Goes to the previous or next step that matches the filter. With Shift, it has to change a state. @param {-1 | 1} way @param {{ shiftKey: boolean }} event */
+function walk(way, { shiftKey }) {
   const now = moment();
+  /** @param {Step} step */
+  const isStop = (step) => wantedStep(step) && (!shiftKey || changesState(step));
   const next =
     way === -1
-      ? history.steps.findLast((step) => step.seq < now && wantedStep(step))
-      : history.steps.find((step) => step.seq > now && wantedStep(step));
+      ? history.steps.findLast((step) => step.seq < now && isStop(step))
+      : history.steps.find((step) => step.seq > now && isStop(step));
   if (next !== undefined) goTo(next.seq);
 }
 
@@ -264,15 +269,20 @@ element.ignored.addEventListener('input', draw);
 element.all.addEventListener('input', draw);
 element.slider.addEventListener('input', () => goTo(Number(element.slider.value)));
 element.pause.addEventListener('click', togglePause);
-the('back', HTMLButtonElement).addEventListener('click', () => walk(-1));
-the('forward', HTMLButtonElement).addEventListener('click', () => walk(1));
+the('back', HTMLButtonElement).addEventListener('click', (event) => walk(-1, event));
+the('forward', HTMLButtonElement).addEventListener('click', (event) => walk(1, event));
 the('live', HTMLButtonElement).addEventListener('click', () => goTo(undefined));
 document.addEventListener('keydown', (event) => {
   // The controls that have a use of their own for this key.
   const owners = event.key === ' ' ? '[type=search], [type=checkbox], button' : '[type=search], [type=range]';
   if (event.target instanceof Element && event.target.matches(owners)) return;
   if (event.altKey || event.ctrlKey || event.metaKey || !element.tree.checkVisibility()) return;
-  const keys = { ArrowLeft: () => walk(-1), ArrowRight: () => walk(1), End: () => goTo(undefined), ' ': togglePause };
+  const keys = {
+    ArrowLeft: () => walk(-1, event),
+    ArrowRight: () => walk(1, event),
+    End: () => goTo(undefined),
+    ' ': togglePause,
+  };
   const act = Object.entries(keys).find(([key]) => key === event.key)?.[1];
   if (act === undefined) return;
   event.preventDefault();

@@ -19,13 +19,13 @@ export function openOnClick(draw) {
   });
 }
 
-/** @param {MemberBacklog} row @param {string} space */
-function verdictRow({ member, verdict: { level, text, command } }, space) {
+/** @param {MemberBacklog} row @param {string} place */
+function verdictRow({ member, verdict: { level, text, command } }, place) {
   const cell = make(
     'td',
     '',
     make('span', `status ${TONES[level]}`, text),
-    command ? make('code', '', space === 'main' ? command : `${command} --space ${space}`) : '',
+    command ? make('code', '', `${command} ${place}`) : '',
     Object.assign(make('a', '', 'its lane'), { href: `#lane.${member}` }),
   );
   return make('tr', 'opened', Object.assign(cell, { colSpan: 9 }));
@@ -80,8 +80,8 @@ function attentionOf(ranking) {
   return `${mayBeMore ? 'At least ' : ''}${number(needLook)} ${needLook === 1 ? 'agent needs' : 'agents need'} a look`;
 }
 
-/** @param {import('../../domain/inspector/overview.ts').RankingAnswer} ranking @param {string} space */
-export function drawMembers(ranking, space) {
+/** @param {import('../../domain/inspector/overview.ts').RankingAnswer} ranking @param {string} place as in `Overview` */
+export function drawMembers(ranking, place) {
   const attention = attentionOf(ranking);
   update(the('attention', HTMLElement), attention ? [make('strong', 'status warn', attention)] : []);
   const members = ranking.kind === 'read' ? ranking.members : [];
@@ -89,6 +89,6 @@ export function drawMembers(ranking, space) {
   the('summary', HTMLElement).textContent = ranking.kind === 'read' ? summaryOf(ranking) : `unknown: ${ranking.why}`;
   update(
     the('members', HTMLElement),
-    members.flatMap((row) => [rowOf(row, most), ...(row.member === opened ? [verdictRow(row, space)] : [])]),
+    members.flatMap((row) => [rowOf(row, most), ...(row.member === opened ? [verdictRow(row, place)] : [])]),
   );
 }

@@ -36,11 +36,13 @@ const TONES = { ok: 'good', low: 'warn', full: 'bad' };
 
 /**
  * @param {Overview | undefined} overview @param {string | undefined} end @param {StoreRoom | undefined} room
+ * @param {boolean} isRefused
  * @returns {[...Status, detail: string]}
  */
-function verdictOf(overview, end, room) {
+function verdictOf(overview, end, room, isRefused) {
   if (overview === undefined) {
     const again = 'After a restart, run "cotal inspect" again.';
+    if (isRefused) return ['bad', 'This address is no longer valid', again];
     return end
       ? ['bad', 'The daemon has ended', `${end}. ${again}`]
       : ['bad', 'The daemon is gone, or does not answer', again];
@@ -64,9 +66,10 @@ function verdictOf(overview, end, room) {
  * @param {Overview | undefined} overview undefined while the daemon does not answer
  * @param {import('./history.js').Standing | undefined} end its final state, if it was seen to end
  * @param {StoreRoom | undefined} room undefined while it is unknown
+ * @param {boolean} isRefused whether the page's token is refused
  */
-export function drawOverview(overview, end, room) {
-  const [tone, verdict, detail] = verdictOf(overview, end?.states[0], room);
+export function drawOverview(overview, end, room, isRefused) {
+  const [tone, verdict, detail] = verdictOf(overview, end?.states[0], room, isRefused);
   update(the('verdict', HTMLElement), [make('h1', `status ${tone}`, verdict), make('p', 'faint', detail)]);
   const tags = (overview?.machines.daemon ?? end)?.tags ?? [];
   for (const phase of the('life', HTMLElement).querySelectorAll('span')) {

@@ -9,6 +9,7 @@
  *   N5  calls wait for a renewal while it has the tag `renewing`, and each of its steps has the timeout of a request
  *   N6  a refused credential is read again until a new one comes, as after a narrowed grant, but only for a limited time. That
  *       is a time and no number of attempts, because the pace of reconnects depends on TLS, the servers and the network
+ *   N7  that time outlasts a grant's wait for a daemon. But the agent may as well be retired, so it soon counts as `shutOut`
  */
 import { assign, raise, sendParent, setup } from 'xstate';
 import {
@@ -70,7 +71,7 @@ const connection = setup({
     giveUp: (_) => {},
   },
   guards: { isRefusedAgain: ({ context }) => context.isRefusedAgain },
-  delays: { pingAgain: 1_000, newCredential: 15_000, timeout: providedDelay },
+  delays: { pingAgain: 1_000, newCredential: 15_000, lateCredential: 55_000, timeout: providedDelay },
 });
 
 const reportLost = { type: 'report', params: { type: 'connection.lost' } } as const;
@@ -130,8 +131,14 @@ export const connectionMachine = connection.createMachine({
           initial: 'Dialing',
           states: {
             Dialing: { on: { 'credential.refused': 'Refused' } },
-            Refused: { after: { newCredential: 'Rereading' } },
+            Refused: { after: { newCredential: 'ShutOut' } },
+            ShutOut: {
+              description: 'A worker ends its runs. A narrower grant may still be waiting for a daemon.',
+              tags: 'shutOut',
+              after: { lateCredential: 'Rereading' },
+            },
             Rereading: {
+              tags: 'shutOut',
               invoke: effect('rereadCredential'),
               on: {
                 'credential.unchanged': [
@@ -144,7 +151,7 @@ export const connectionMachine = connection.createMachine({
             },
             Overdue: {
               description: 'Further refusals close the connection, as they do if the credential cannot change.',
-              tags: 'overdue',
+              tags: ['shutOut', 'overdue'],
             },
           },
           on: {

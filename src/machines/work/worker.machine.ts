@@ -22,7 +22,7 @@ import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, type 
 
 /** The mesh cannot answer or store now. */
 export type Stalled = { type: 'mesh.stalled' };
-/** The post is no longer pending. */
+/** The post is no longer pending, or its agent is shut out. */
 export type Withdrawn = { type: 'post.withdrawn' };
 /** `isSibling`: another child of the post's request is among the failures of the streak. */
 type Taken = { type: 'post.taken'; isSibling?: boolean };

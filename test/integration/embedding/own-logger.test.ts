@@ -1,4 +1,4 @@
-/** A program logs plane3's events through its own pino. */
+/** A program logs plane3's events through its own pino or winston. */
 import { spawnSync } from 'node:child_process';
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
@@ -32,6 +32,26 @@ it('each event of a mesh is a record of the logger, with a level and a message, 
   ]);
   expect(records.some(({ msg, plane3 }) => msg === plane3.event)).toBe(true);
   expect(stderr).toBe('');
+}, 120_000);
+
+it('winston gets the sentence and the facts, also of a sentence with a placeholder of its own', () => {
+  const { stdout } = program(`
+    import winston from 'winston';
+    import { openJournal } from 'plane3/client';
+    const logger = winston.createLogger({ transports: [new winston.transports.Console()] });
+    for (const each of [logger, logger.child({ shop: 1 })])
+      openJournal({ process: 'shop', logger: each }).tell('manager.doubt', { why: '100%s' });`);
+  const record = {
+    level: 'warn',
+    message: expect.stringContaining('100%s'),
+    plane3: { event: 'manager.doubt', why: '100%s' },
+  };
+  expect(
+    stdout
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line)),
+  ).toMatchObject([record, record]);
 }, 120_000);
 
 it('without a level, a journal writes the records of warnings to stderr, and not those of lower levels', () => {

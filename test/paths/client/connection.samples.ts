@@ -147,10 +147,23 @@ export const samples = samplesOf(connectionMachine, {
         const isOverdue =
           step.from === 'rereadCredential' || (step.before.tagged('overdue') && step.after.is('Open.Down'));
         return (
-          ((step.started('rereadCredential') !== undefined) === (step.elapsed === 'newCredential') &&
+          ((step.started('rereadCredential') !== undefined) === (step.elapsed === 'lateCredential') &&
             step.effects.some(({ action }) => action === 'giveUp') === isHopeless &&
             step.after.tagged('overdue') === isOverdue) ||
           'it gives up too early, or never'
+        );
+      },
+    },
+    {
+      clause: 'N7',
+      says: 'the agent is shut out from the end of the first wait until the connection is back, and the second wait begins then',
+      when: ({ before }) => before.begun,
+      holds: (step) => {
+        const isLate = step.elapsed === 'newCredential';
+        const isShutOut = isLate || (step.before.tagged('shutOut') && step.after.is('Open.Down'));
+        return (
+          (step.after.tagged('shutOut') === isShutOut && step.armed('lateCredential') === isLate) ||
+          'runs end too early, or never'
         );
       },
     },

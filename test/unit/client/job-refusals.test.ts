@@ -25,6 +25,7 @@ function jobWith(failing) {
     principal: 'local.bob',
     member: { actor: 'bob' },
     daemon: { epochs: { now: {} } },
+    link: { isShutOut: false },
     receiver: { epochOf: nothing },
     reporter: { note: nothing, resumed: nothing },
     entrance: new Entrance({ mustBeOpen: nothing, isOffline: () => false }),
@@ -55,7 +56,7 @@ function jobWith(failing) {
 }
 
 it('a job is run if the search for an earlier reply is refused for good', async () => {
-  expect(await jobWith({ search: LASTING }).job.check(0)).toEqual({ type: 'post.due' });
+  expect(await jobWith({ search: LASTING }).job.check(0)).toMatchObject({ type: 'post.due' });
 });
 
 it('a job is neither run nor confirmed while the search for an earlier reply may still succeed', async () => {

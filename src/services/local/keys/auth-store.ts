@@ -256,7 +256,11 @@ const haveSameJwts = (a: SpaceKeys, b: SpaceKeys): boolean =>
 export const isSettled = ({ operator, space }: MeshKeys): boolean =>
   !isKeyDue(space) && roomIn(space) >= 0 && haveSameJwts(signSpace(space, operator.operator), space);
 
-export const withNewKey = (keys: SpaceKeys): SpaceKeys => ({ ...keys, ...addKey(keys, Math.floor(Date.now() / 1000)) });
+/** @throws Plane3Error `keys.one-account`, because the key of a single account also signs the workspace's own logins. */
+export function withNewKey(keys: SpaceKeys): SpaceKeys {
+  if (keys.plane === undefined) throw new Plane3Error('keys.one-account', { space: keys.space });
+  return { ...keys, ...addKey(keys, Math.floor(Date.now() / 1000)) };
+}
 
 function mergedWith(keys: SpaceKeys, theirs: AccountJwt): SpaceKeys {
   const merged = { ...keys, ...merge(keys, theirs.revocations) };

@@ -9,6 +9,8 @@ const TREE_NODE_BYTES = 266;
 export interface StreamIndex {
   /** The last sequence that the stream has assigned. */
   readonly lastSeq: number;
+  /** Whether it counts more messages by subject than in all. A running broker that cuts a damaged block off leaves it so. */
+  readonly isCutOff: boolean;
   /** The number of each block that has messages, with their size in bytes. */
   readonly messageBytes: ReadonlyMap<number, number>;
   /** The number of the newest block, and the checksum of its last record. That is zeros if the block was empty. */
@@ -34,13 +36,16 @@ export function readIndex(bytes: Buffer, checksum: Checksum): StreamIndex | unde
   const skip = (fields: number): void => {
     for (let n = 0; n < fields; n++) next();
   };
-  skip(4); // messages, bytes, first sequence and its time
+  const total = next();
+  skip(3); // bytes, first sequence and its time
   const lastSeq = next();
   skip(1); // its time
+  let bySubject = 0;
   for (let subjects = next(); subjects > 0; subjects--) {
     const length = next();
     at += length;
     const messages = next();
+    bySubject += messages;
     skip(messages > 1 || version > 3 ? 2 : 1); // the subject's first and last block
   }
   const messageBytes = new Map<number, number>();
@@ -52,5 +57,11 @@ export function readIndex(bytes: Buffer, checksum: Checksum): StreamIndex | unde
     skip(2); // messages with a lifetime, and with a schedule
     if (deleted > 0) at += TREE_HEAD_BYTES + TREE_NODE_BYTES * body.readUInt32LE(at + 2);
   }
-  return { lastSeq, messageBytes, newest: next(), lastChecksum: body.subarray(-CHECKSUM_BYTES) };
+  return {
+    lastSeq,
+    isCutOff: bySubject > total,
+    messageBytes,
+    newest: next(),
+    lastChecksum: body.subarray(-CHECKSUM_BYTES),
+  };
 }
