@@ -9,10 +9,10 @@ import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/workspa
 
 /**
  * The file appears when it is complete and on disk. It replaces only a backup or an empty file, and follows links.
- * @returns the number of messages in it, and the second name of an older backup that was kept
+ * @returns its path with links resolved, the number of messages in it, and the second name of an older backup that was kept
  * @throws Plane3Error `storage.open`, `backup.failed`
  */
-export function backUpDatabase(db: string, file: string): { messages: number; kept: string | undefined } {
+export function backUpDatabase(db: string, file: string): { target: string; messages: number; kept: string | undefined } {
   const database = openAsItIs(db);
   let fresh: string | undefined;
   try {
@@ -25,7 +25,7 @@ export function backUpDatabase(db: string, file: string): { messages: number; ke
     const kept = keepIfIrreplaceable(path, fresh);
     renameSync(fresh, path);
     syncFolders(dirname(path), dirname(path));
-    return { messages: Number(messages), kept };
+    return { target: path, messages: Number(messages), kept };
   } catch (error) {
     if (fresh !== undefined && existsSync(fresh)) rmSync(fresh);
     throw new Plane3Error('backup.failed', { path: file, reason: messageOf(error) });

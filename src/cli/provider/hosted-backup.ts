@@ -18,9 +18,9 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action<[file: string, flags: { db: string }]>(async (call, file, { db }): Promise<ExitCode> => {
         await writeOutput(call, { file, followsLinks: true, code: 'backup.failed' }, async (path, isStdout) => {
-          const { messages, kept } = backUpDatabase(resolve(db), path);
+          const { target, messages, kept } = backUpDatabase(resolve(db), path);
           if (kept) reportKept(call.out, { path: kept, why: `has a workspace that ${db} lacks` }, MESSAGES);
-          if (!isStdout) keepPrivate(call.out, [path], MESSAGES);
+          if (!isStdout) keepPrivate(call.out, [target], MESSAGES);
           const text = `✓ saved ${db} in ${isStdout ? 'stdout' : path} (messages: ${messages})`;
           return { record: { file: path, db, messages }, text };
         });
