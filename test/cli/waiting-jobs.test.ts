@@ -23,7 +23,7 @@ async function sent(user, release, text = 'v1') {
   return job;
 }
 
-it('1,000 jobs wait at concurrency 1 while a later job runs, and each goes on with its own answer', async () => {
+it('1,000 jobs wait at concurrency 1 while a later job runs, and an answer wakes only its own job', async () => {
   const [user, release, ann] = await team('user', 'release', 'ann');
   release.serve((job) => (textOf(job.message) === 'later' ? 'ran' : approvedBy(ann)(job)), { concurrency: 1 });
   const ids = Array.from({ length: 1_000 }, (_, n) => `v${n}`);

@@ -51,7 +51,12 @@ export class Wakes {
 
   /** Called when a job of the member was set aside. */
   noteWaiting(member: Member): void {
-    void this.#orLater(this.#readNew(member));
+    const work = async (): Promise<void> => {
+      const jobs = await this.#readNew(member);
+      await this.#readOutcomes(jobs);
+      for (const job of jobs) this.#wakeAtNews(job);
+    };
+    void this.#orLater(work());
   }
 
   /** Called when the writer has seen a post that ends this child. */
@@ -73,18 +78,19 @@ export class Wakes {
   }
 
   /** Never rejects. If the broker is silent or refuses, as at the store's limit, the next survey does the work. */
-  #orLater(work: Promise<void>): Promise<void> {
+  #orLater(work: Promise<unknown>): Promise<unknown> {
     return work.catch((error: unknown) => {
       if (error instanceof Silence || error instanceof Plane3Error) return;
       this.#ports().journal.tell('daemon.fault', { effect: 'wakeJobs', stack: messageOf(error) });
     });
   }
 
-  /** Reads the jobs that the member has set aside since the last read. */
-  #readNew(member: Member): Promise<void> {
+  /** Reads the jobs that the member has set aside since the last read, and wakes those whose child is known to have ended. */
+  #readNew(member: Member): Promise<WaitingJob[]> {
     const shelf: Shelf = this.#shelves.get(memberKey(member)) ?? { jobs: new Map(), readTo: 0 };
     this.#shelves.set(memberKey(member), shelf);
     return this.#reads.run(memberKey(member), '', async () => {
+      const read: WaitingJob[] = [];
       for (let more = true; more;) {
         const range = { after: shelf.readTo, limit: NAMED_MAX };
         const page = await this.#ports().pending.loader.page({ member, state: 'parked' }, range);
@@ -94,23 +100,32 @@ export class Wakes {
           const keys = shelf.jobs.get(childId)?.keys ?? new Set();
           const job = { member, channel, seq, id, childId, hasParent: parent !== undefined, keys: keys.add(at) };
           shelf.jobs.set(childId, job);
-          if (await this.#hasNews(job)) void this.#orLater(this.#end(job, 'wake'));
+          read.push(job);
+          this.#wakeAtNews(job);
         }
         [shelf.readTo, more] = [page.upTo, page.more];
       }
+      return read;
     });
   }
 
-  async #hasNews({ member, childId }: WaitingJob): Promise<boolean> {
+  #wakeAtNews(job: WaitingJob): void {
+    const child = this.#ports().children.child(job.member, job.childId);
+    if (child && (child.hasNews ?? hasOutcome(child))) void this.#orLater(this.#end(job, 'wake'));
+  }
+
+  /** Reads the outcomes that an earlier daemon has stored. That takes a request for each job, so no other wake waits for it. */
+  async #readOutcomes(jobs: readonly WaitingJob[]): Promise<void> {
     const { children, outcomes } = this.#ports();
-    const child = children.child(member, childId);
-    if (child === undefined) return false;
-    while (child.parent.isInherited) await outcomes.list([child.parent]);
-    return child.hasNews ?? hasOutcome(child);
+    for (const { member, childId } of jobs) {
+      const parent = children.child(member, childId)?.parent;
+      while (parent?.isInherited) await outcomes.list([parent]);
+    }
   }
 
   async #check(member: Member, jobs: readonly WaitingJob[]): Promise<void> {
     const ports = this.#ports();
+    await this.#readOutcomes(jobs);
     const isRouted = await awaitWriter(ports, (waiting) => waiting, answered(await ports.posts.frontier()).seq);
     const children = jobs.map(({ childId }) => ports.children.child(member, childId));
     const states = await childStates(
