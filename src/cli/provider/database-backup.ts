@@ -12,7 +12,10 @@ import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/workspa
  * @returns its path with links resolved, the number of messages in it, and the second name of an older backup that was kept
  * @throws Plane3Error `storage.open`, `backup.failed`
  */
-export function backUpDatabase(db: string, file: string): { target: string; messages: number; kept: string | undefined } {
+export function backUpDatabase(
+  db: string,
+  file: string,
+): { target: string; messages: number; kept: string | undefined } {
   const database = openAsItIs(db);
   let fresh: string | undefined;
   try {
