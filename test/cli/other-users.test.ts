@@ -132,6 +132,7 @@ it('up names a file or folder of a stream that its own user may not use, and los
     [block, 0o000, service],
     [block, 0o400, unchecked],
     [dirname(block), 0o600, service],
+    [ws.file('broker/store'), 0o600, service],
   ]) {
     chmodSync(path, mode);
     const { stderr } = await ran(1, who, 'up', '--detach');
@@ -141,6 +142,30 @@ it('up names a file or folder of a stream that its own user may not use, and los
   }
   await ran(0, service, 'up', '--detach');
   expect((await ran(0, service, 'history', 'jobs', '--as', 'bob')).stdout).toContain('kept');
+});
+
+/** Makes a folder of the service that has only these folders in it. */
+function serviceFolder(name: string, inside: string): string {
+  mkdirSync(join(at(name), inside), { recursive: true });
+  for (const path of [at(name), ...pathsIn(at(name))]) chownSync(path, SERVICE, SERVICE);
+  return at(name);
+}
+
+it('the chmod that up advises works in a folder with a space in its name', LONG, async () => {
+  const folder = serviceFolder('my mesh', '.cotal/broker/store/jetstream');
+  const streams = join(folder, '.cotal/broker/store/jetstream');
+  chmodSync(streams, 0o500);
+  const { stderr } = await ran(1, service, 'up', '--detach', '--open', '--port', '0', '--root', folder);
+  execFileSync('sh', ['-c', `${asUser(SERVICE)} ${/"(chmod .*?)"/.exec(stderr)[1]}`]);
+  expect(statSync(streams).mode & 0o777).toBe(0o700);
+});
+
+it('up names a store that is a link to an empty folder of root', LONG, async () => {
+  const folder = serviceFolder('linked', '.cotal/broker');
+  symlinkSync(at('read-only'), join(folder, '.cotal/broker/store'));
+  lchownSync(join(folder, '.cotal/broker/store'), SERVICE, SERVICE);
+  const { stderr } = await ran(1, service, 'up', '--detach', '--open', '--port', '0', '--root', folder);
+  expect(stderr).toContain('store belongs to root');
 });
 
 it('root follows a link to a folder of the service, but gives it nothing in another folder', LONG, async () => {

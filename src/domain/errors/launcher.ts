@@ -51,7 +51,7 @@ export const launcherErrors = defineErrors({
   'up.store-denied': {
     kind: 'refuse',
     template: 'the broker could not read and write {path}',
-    help: 'Nothing was changed. Run "chmod -R u+rwX {store}", and then "cotal up" again.',
+    help: 'Nothing was changed. Run "{chmod}", and then "cotal up" again.',
   },
   'up.store-unread': {
     kind: 'fatal',

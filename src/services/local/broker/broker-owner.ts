@@ -1,9 +1,9 @@
 /** A broker writes its store by itself, and takes files that it cannot open for damaged. So only their owner starts one. */
 import { closeSync, constants, type Dirent, existsSync, fstatSync, openSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { SECRET_FILE } from '../workspace/files.ts';
-import { chownCommand, mayUse, ownerAdvice, ownerOf, userName } from '../workspace/ownership.ts';
+import { chmodCommand, chownCommand, mayUse, ownerAdvice, ownerOf, userName } from '../workspace/ownership.ts';
 import { accountStores, brokerFolder, cotalFolder } from '../workspace/workspace.ts';
 import { atEntry, rmSync } from '../workspace/workspace-fs.ts';
 
@@ -33,9 +33,12 @@ export function refuseOtherOwner(root: string): void {
  * @throws Plane3Error `up.store-denied` for the first file or folder of the store that this user may not read and write.
  */
 export function refuseDeniedStore(root: string): void {
-  const store = accountStores(root);
-  const [path] = unusableIn(store, R_OK | W_OK);
-  if (path !== undefined) throw new Plane3Error('up.store-denied', { path, store });
+  const streams = accountStores(root);
+  const store = dirname(streams);
+  // The advice names the store's top folder only if that is the obstacle, because it may hold root's `lost+found`.
+  const folder = mayUse(store, X_OK) ? streams : store;
+  const [path] = unusableIn(folder, R_OK | W_OK);
+  if (path !== undefined) throw new Plane3Error('up.store-denied', { path, chmod: chmodCommand(folder) });
 }
 
 function refuseIfOthers(path: string): void {
@@ -67,8 +70,8 @@ function* unusableIn(folder: string, fileMode: number): Generator<string> {
     // Root has this folder at the top of a mounted disk.
     if (entry.name === 'lost+found') continue;
     const path = join(folder, entry.name);
-    if (entry.isDirectory() || (entry.isSymbolicLink() && entriesOf(path).length > 0))
-      yield* unusableIn(path, entry.name === 'tls' ? R_OK : R_OK | W_OK);
+    const isLinkToFolder = entry.isSymbolicLink() && existsSync(`${path}/.`);
+    if (entry.isDirectory() || isLinkToFolder) yield* unusableIn(path, entry.name === 'tls' ? R_OK : R_OK | W_OK);
     else if (!mayUse(path, entry.name === 'store.lock' ? R_OK | W_OK : fileMode)) yield path;
   }
 }

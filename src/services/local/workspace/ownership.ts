@@ -144,6 +144,9 @@ const quoted = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${p
 /** The command with which root gives a whole `.cotal` to the user of this process. */
 export const chownCommand = (folder: string): string => `chown -R ${userName(ownUid())} ${quoted(folder)}`;
 
+/** The command with which the owner of a folder lets itself read and write everything in it. */
+export const chmodCommand = (folder: string): string => `chmod -R u+rwX ${quoted(folder)}`;
+
 /** Whose a path is that this process may not use, and what to do. Undefined if its owner is not the obstacle. */
 export function ownerAdvice(path: string): string | undefined {
   const owner = ownerOf(path);
