@@ -12,7 +12,8 @@ const FOR_EVER = Number.POSITIVE_INFINITY;
 
 /**
  * `waitMs`: how long the pull waits at the broker; with 0 it returns at once, so that the loop learns whether there is a copy.
- * `isThorough`: the read may end if this pull finds nothing, so the broker's count of copies is not taken on trust.
+ * `isThorough`: the broker has to look into the stream, and not only at its count of copies. That is needed if the read
+ * may end after this pull.
  */
 export type PullStep = { readonly kind: 'pull'; readonly waitMs: number; readonly isThorough?: true };
 

@@ -5,7 +5,7 @@ import { repeated } from '../connection/retry.ts';
 
 const DOUBT_MS = 3_000;
 
-/** Asks about a consumer. On a cluster, it counts as missing only if the broker has said nothing else for `DOUBT_MS`. */
+/** Asks about a consumer. On a cluster, it counts as missing only if the broker keeps saying so for `DOUBT_MS`. */
 export const askOfConsumer = <T>(
   connection: NatsConnection,
   ask: () => Promise<T>,
