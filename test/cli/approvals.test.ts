@@ -48,6 +48,8 @@ describe('an id that is used again after the broker has forgotten it', () => {
     await ci.post({ ...job, text: 'v1?' });
     await postAgain(mesh, ci, `to.${lead.name}`, 'v2?');
     await hasPending(lead, 2);
+    for (const flags of [[], ['--to', lead.name]])
+      expect(await as(ci, 'job', id, ...flags)).toMatchObject({ code: 0, stdout: expect.stringContaining('queued') });
     await as(lead, 'post', '--to', ci.name, 'yes', '--reply-to', id);
 
     for (const text of ['', 'v1?', 'v2?']) await fails(ci.ask({ ...job, text }), 'ask.which-question');

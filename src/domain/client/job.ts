@@ -92,7 +92,7 @@ const withExitCode = (exitCode: number | undefined): Pick<JobState, 'exitCode'> 
  * @param now When the record was read. Without it, a running job has no `since`.
  */
 export function judgeJob({ record, replies, isCancelled, isCut, isAmbiguous }: JobEvidence, now?: number): JobState {
-  if (isAmbiguous) {
+  if (isAmbiguous && replies.length > 0) {
     const own = judgeJob({ record, replies: [], isCancelled, isCut });
     return own.state === 'parked' || own.state === 'gone' ? own : { state: 'unknown', why: 'reused-id' };
   }
