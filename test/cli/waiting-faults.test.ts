@@ -1,6 +1,6 @@
 /** No wake of a waiting job is lost, whichever process dies, and the daemon finds what no post announces. */
 import { expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
+import { ParkNowError, textOf } from '../../src/client/client.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { hasParked, hasPending, teamsOn } from '../support/teams.ts';
@@ -105,6 +105,30 @@ it('an answer that comes while no daemon runs wakes the job, and a restart does 
   fickle.serve(ask);
   await hasParked(fickle);
   expect(await questionsOf(bob)).toHaveLength(1);
+});
+
+it.each(['cancelled', 'dropped'])('a question that was %s under an earlier daemon is asked anew', async (how) => {
+  const [user, release, ann] = await team('user', 'release', 'ann');
+  const restarted = Promise.withResolvers();
+  // The worker sets the job aside only when its handler has ended, so the first daemon cannot wake it.
+  release.serve((job) => approvedBy(ann)(job).finally(() => restarted.promise), { graceMs: 120_000 });
+  const job = { to: release.name, id: how };
+  await user.post({ ...job, text: 'v1' });
+  await hasPending(ann, 1);
+  if (how === 'cancelled') await release.cancel({ to: ann.name, id: (await questionsOf(ann))[0].id });
+  else {
+    const stop = ann.serve(() => Promise.reject(new ParkNowError('not now')));
+    await ann.dropParked((await hasParked(ann)).key);
+    await stop();
+  }
+  // The writer goes in order, so it has passed the cancel or the notice once a later post is pending.
+  await release.post({ to: user.name, text: 'later' });
+  await hasPending(user, 1);
+  await succeed('down', 'delivery');
+  await up();
+  restarted.resolve(undefined);
+  await answer(ann, 'yes', 2);
+  expect(textOf(await user.ask(job, { waitMs: 90_000 }))).toBe('v1: yes');
 });
 
 it('the job goes on after kill -9 of its worker, the daemon and the broker, answered before or after that', async () => {

@@ -40,6 +40,8 @@ const childRowSchema = z.object({
   unkeptReply: sequenceSchema.optional(),
   /** True: the child has woken its parent. False: a run has asked for it since. The parent's latest such row counts. */
   unread: z.boolean().optional(),
+  /** The child was parked or cancelled. */
+  closed: z.boolean().optional(),
 });
 export type ChildRow = z.infer<typeof childRowSchema>;
 

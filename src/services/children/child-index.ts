@@ -55,9 +55,12 @@ export interface Child extends Pick<ChildRow, 'seq' | 'to'> {
    */
   reply?: number;
   notice?: number;
-  /** Whether a post has ended the child since a run last asked for it. Undefined if this daemon has seen neither. */
+  /**
+   * True once a post has ended the child, and false again once a run has asked for it. Undefined if neither has happened since
+   * this daemon started.
+   */
   hasNews?: boolean;
-  /** The writer has seen that the child was parked or cancelled. */
+  /** The child was parked or cancelled at some time. */
   wasClosed?: true;
 }
 
@@ -109,6 +112,7 @@ export class ChildIndex {
         child.parent.isInherited = true;
         if (child.parent.weight >= CHILDREN_MAX.job) child.parent.unkept = 'count';
         if (row.unread !== undefined) child.parent.unread = row.unread ? row.id : undefined;
+        if (row.closed) child.wasClosed = true;
         if (row.unkeptReply === undefined) continue;
         child.reply = row.unkeptReply;
         child.parent.unkept ??= 'room';
@@ -186,13 +190,10 @@ export class ChildIndex {
     return true;
   }
 
-  /** Notes a post that ends the child with this id: its outcome, or the word that it was parked or cancelled. */
-  noteNews(member: Member, id: string, kind: 'outcome' | 'closed'): void {
-    const child = this.child(member, id);
-    if (child === undefined) return;
+  /** Notes a post that ends the child: its outcome, or the notice that it was parked or cancelled. */
+  noteNews(child: Child, id: string): void {
     child.hasNews = true;
-    if (kind === 'closed') child.wasClosed = true;
-    this.#onNews?.(member, id);
+    this.#onNews?.(child.parent.member, id);
   }
 
   noteUnkept(parent: ParentJob, why: Unkept): void {

@@ -14,7 +14,7 @@ import { encodeEntry } from '../../domain/wire/entry.ts';
 import type { ChildRow, KeptToStore } from '../../domain/wire/kept.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
-import type { ChildIndex, ParentJob } from './child-index.ts';
+import type { Child, ChildIndex, ParentJob } from './child-index.ts';
 
 export interface KeepPorts {
   readonly index: RoutingIndex;
@@ -39,17 +39,30 @@ export interface ToKeep extends KeptToStore {
 export function keptOf(ports: KeepPorts, post: RoutedPost): ToKeep[] {
   const { message, targets } = post;
   if (message.parent === undefined && message.replyTo === undefined) return [];
-  noteCancel(ports, message);
   const owners = targets.filter(({ member }) => isDirectChannelOf(message.channel, member.actor));
   const outcomes = owners.flatMap((asker) => outcomeOf(ports, post, asker) ?? []);
-  return outcomes.concat(rowOf(ports, post, owners) ?? []);
+  return outcomes.concat(rowOf(ports, post, owners) ?? [], cancelOf(ports, post) ?? []);
 }
 
 /** An agent that cancels a child records that in a post to itself. */
-function noteCancel({ children }: KeepPorts, message: Message): void {
+function cancelOf({ children }: KeepPorts, post: RoutedPost): KeptToStore | undefined {
+  const { message } = post;
   const mark = markOf(message);
   const asker = mark?.cancelled === undefined ? undefined : readMember(`${message.from.id}.${mark.uid}`);
-  if (asker !== undefined) children.noteNews(asker, message.replyTo ?? '', 'closed');
+  const child = asker && children.child(asker, message.replyTo);
+  return child && !child.parent.hasEnded ? close(children, child, post) : undefined;
+}
+
+/**
+ * Notes that the child was parked or cancelled, and returns a row that says so. Without the row, a later daemon would take a
+ * child that is gone for one that was merely confirmed, and let its parent wait.
+ */
+function close(children: ChildIndex, child: Child, { seq, message }: RoutedPost): KeptToStore {
+  const id = message.replyTo as string;
+  child.wasClosed = true;
+  child.parent.lastPost = Math.max(child.parent.lastPost, seq);
+  children.noteNews(child, id);
+  return childRow(child.parent, { id, closed: true });
 }
 
 function rowOf({ index, children }: KeepPorts, post: RoutedPost, owners: readonly Target[]): KeptToStore | undefined {
@@ -77,9 +90,10 @@ function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): To
   // A child's first reply and its first `no-reply` notice are tracked separately, because a reply may still come after that
   // notice.
   const kind = isAnswer(message) ? 'reply' : markOf(message)?.outcome;
+  if (kind === 'parked') return close(children, child, post);
   if (kind === 'reply') child.reply ??= seq;
   if (kind === 'no-reply') child.notice ??= seq;
-  if (kind) children.noteNews(asker.member, message.replyTo as string, kind === 'parked' ? 'closed' : 'outcome');
+  if (kind) children.noteNews(child, message.replyTo as string);
   if (seq !== child.reply && seq !== child.notice) return undefined;
   child.parent.lastPost = Math.max(child.parent.lastPost, seq);
   const { reason, generation } = asker;
