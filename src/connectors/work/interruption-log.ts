@@ -14,7 +14,7 @@ import {
 } from '../../client/working/interruption.ts';
 
 const POLL_MS = 250;
-/** After an interruption, the calls that run beside it get so long to send their questions. */
+/** How long the worker waits after an interruption, so that parallel calls can still send their questions. */
 const SIBLINGS_MS = { least: 250, most: 5_000 };
 
 /** A call is open from a line with `isOpen` until its next line. */

@@ -1,10 +1,10 @@
 /**
  * Makes a waiting job pending again once its child has an outcome. Such a job is stored as a parked post whose note has
- * `waitsFor`. What this class holds follows from the store, so a daemon that starts wakes the jobs that an earlier one has missed.
+ * `waitsFor`. All of this class's state is read from the store, so a new daemon wakes the jobs that an earlier one has missed.
  *
  *   W1  an outcome that the writer sees wakes the job at once, also if it came before the job was set aside
  *   W2  each survey finds what no post announces: a child that is gone, or a job above that has ended
- *   W3  an outcome that a run has had the chance to see wakes the job only with a survey, so no job runs in a tight loop
+ *   W3  if a run was suspended although its child had ended, only the next survey wakes the job, so it cannot run in a tight loop
  */
 import { messageOf, Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { type Member, memberKey, memberOf } from '../../../domain/names.ts';
