@@ -1,6 +1,7 @@
 /** With the defaults, a post reaches only those who may read it, and git gets no key. */
-import { readdirSync, readFileSync, truncateSync } from 'node:fs';
+import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
 import { keepLosses, readLosses } from '../../src/launcher/rebuild/losses.ts';
 import { grantAgent } from '../../src/manager/embed.ts';
@@ -148,12 +149,25 @@ it('a backup keeps the older file of another space, of the time before a loss, a
   await cotal('down delivery --space second');
 }, 300_000);
 
-it('hosted backup keeps an older file that has a workspace which the database lacks', async () => {
+it('hosted backup keeps an older file that has a workspace which the database lacks, or that is damaged', async () => {
   const said = await shell(`git init -q --template= hosted; cd hosted
     add() { cotal hosted workspace add $1 --db h.db; }; save() { cotal hosted backup nightly --db h.db; }
     add one; save; add two; save; cp nightly ../good; rm h.db; add one; save; save
     cmp ../good nightly.other-*; git add -A; test -z "$(git ls-files)"`);
   expect(said.match(/so it is kept as/g)).toHaveLength(1);
+
+  const file = join(ws.root, 'hosted', 'nightly');
+  const saved = new DatabaseSync(file);
+  const roots = saved
+    .prepare("SELECT rootpage FROM sqlite_master WHERE tbl_name = 'workspaces' AND rootpage > 0")
+    .all();
+  const { page_size: size } = saved.prepare('PRAGMA page_size').get();
+  saved.close();
+  const damaged = readFileSync(file);
+  for (const { rootpage } of roots) damaged.fill(0, (rootpage - 1) * size, rootpage * size);
+  writeFileSync(file, damaged);
+  const again = await shell('cd hosted; cotal hosted backup nightly --db h.db');
+  expect(readFileSync(/is damaged, so it is kept as (.*)/.exec(again)[1]).equals(damaged)).toBe(true);
 }, 300_000);
 
 it('a command in a run or a session uses the space of that run or session', async () => {

@@ -4,18 +4,19 @@ import { existsSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { dirname } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type KeptBackup, unreadSuffix } from '../../launcher/backup/older-backup.ts';
 import { LOCK_WAIT_MS } from '../../provider/storage/sqlite.ts';
 import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/workspace/files.ts';
 
 /**
  * The file appears when it is complete and on disk. It replaces only a backup or an empty file, and follows links.
- * @returns its path with links resolved, the number of messages in it, and the second name of an older backup that was kept
+ * @returns its path with links resolved, the number of messages in it, and the older backup if that was kept
  * @throws Plane3Error `storage.open`, `backup.failed`
  */
 export function backUpDatabase(
   db: string,
   file: string,
-): { target: string; messages: number; kept: string | undefined } {
+): { target: string; messages: number; kept: KeptBackup | undefined } {
   const database = openAsItIs(db);
   let fresh: string | undefined;
   try {
@@ -37,15 +38,22 @@ export function backUpDatabase(
   }
 }
 
-/** Renames an older backup that has workspaces which the new one lacks. The same workspaces always lead to the same name. */
-function keepIfIrreplaceable(path: string, fresh: string): string | undefined {
+/** Renames an older backup that is damaged, or has workspaces which the new one lacks. The same workspaces lead to the same name. */
+function keepIfIrreplaceable(path: string, fresh: string): KeptBackup | undefined {
   if (!existsSync(path) || statSync(path).size === 0) return undefined;
+  const keep = (suffix: string, why: string): KeptBackup => {
+    renameSync(path, `${path}.${suffix}`);
+    return { path: `${path}.${suffix}`, why };
+  };
   const saved = new Set(workspacesIn(fresh));
-  const lacking = workspacesIn(path).filter((id) => !saved.has(id));
+  let lacking: string[];
+  try {
+    lacking = workspacesIn(path).filter((id) => !saved.has(id));
+  } catch {
+    return keep(unreadSuffix(path), 'is damaged');
+  }
   if (lacking.length === 0) return undefined;
-  const kept = `${path}.other-${hash('sha256', lacking.sort().join()).slice(0, 12)}`;
-  renameSync(path, kept);
-  return kept;
+  return keep(`other-${hash('sha256', lacking.sort().join()).slice(0, 12)}`, 'has a workspace that the database lacks');
 }
 
 const workspacesIn = (file: string): string[] =>

@@ -19,7 +19,7 @@ export const define: Define = (command, frame) => {
       frame.action<[file: string, flags: { db: string }]>(async (call, file, { db }): Promise<ExitCode> => {
         await writeOutput(call, { file, followsLinks: true, code: 'backup.failed' }, async (path, isStdout) => {
           const { target, messages, kept } = backUpDatabase(resolve(db), path);
-          if (kept) reportKept(call.out, { path: kept, why: `has a workspace that ${db} lacks` }, MESSAGES);
+          if (kept) reportKept(call.out, kept, MESSAGES);
           if (!isStdout) keepPrivate(call.out, [target], MESSAGES);
           const text = `✓ saved ${db} in ${isStdout ? 'stdout' : path} (messages: ${messages})`;
           return { record: { file: path, db, messages }, text };

@@ -18,17 +18,17 @@ export interface KeptBackup {
 const suffixOfSpace = (manifest: Manifest): string =>
   `other-${hash('sha256', savedAccountSeed(manifest)).slice(0, 12)}`;
 const stamp = (ms: number): string => new Date(ms).toISOString().replace(/[-:]/g, '');
+export const unreadSuffix = (file: string): string => `unread-${stamp(statSync(file).mtimeMs)}`;
 
 /** Returns why the file must stay, and the suffix of its second name. Undefined if it is missing, empty or merely outdated. */
 function reasonToKeep(file: string, root: string, fresh: Manifest): { suffix: string; why: string } | undefined {
-  const stats = statSync(file, { throwIfNoEntry: false });
-  if (!stats?.size) return undefined;
+  if (!statSync(file, { throwIfNoEntry: false })?.size) return undefined;
   let older: { suffix: string; startedAt: number };
   try {
     const manifest = readManifest(file);
     older = { suffix: suffixOfSpace(manifest), startedAt: Date.parse(manifest.startedAt) };
   } catch {
-    return { suffix: `unread-${stamp(stats.mtimeMs)}`, why: 'is damaged, or of a later release' };
+    return { suffix: unreadSuffix(file), why: 'is damaged, or of a later release' };
   }
   if (older.suffix !== suffixOfSpace(fresh)) return { suffix: older.suffix, why: 'is of another mesh or space' };
   const loss = readLosses({ root, space: fresh.space }).lost.find(({ at }) => at > older.startedAt);
@@ -37,7 +37,8 @@ function reasonToKeep(file: string, root: string, fresh: Manifest): { suffix: st
 
 /** Renames the backups that must stay, before `fresh` is written to `path`. */
 export function keepOlderBackups(path: string, root: string, fresh: Manifest): KeptBackup[] {
-  // If two spaces share the path, the other one has renamed this space's last backup, and will replace that file next.
+  // If two spaces share the path, this space's last backup already has its second name. The other space's next backup will
+  // overwrite that file, so it is checked too.
   return [`${path}.${suffixOfSpace(fresh)}`, path].flatMap((file) => {
     const reason = reasonToKeep(file, root, fresh);
     if (reason === undefined) return [];
