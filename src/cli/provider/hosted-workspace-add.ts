@@ -29,7 +29,7 @@ export const define: Define = (command, frame) => {
                 say: (line) => call.out.remark(`  ${line}`),
               })
             : await addHostedWorkspace({ db, name });
-        // Git cannot ignore the database once it has been added, even while it was empty.
+        // The database has no messages yet. But if git tracked it now, it could not be ignored later.
         keepPrivate(call.out, [db ?? devData(persistTo ?? '')], MESSAGES);
         call.out.answer({ name, ...made }, `✓ added workspace ${name} (${made.id})\n${keyLines(made.key)}`);
         return 0;

@@ -3,7 +3,7 @@
  *
  *   post-record.ts          records what the model has seen, and defines held, shown, ahead and shelved
  *   holding-connection.ts   fetches copies, and keeps them from the agent's other readers
- *   hold-reports.ts         tells the daemon what is held, which alone protects a post that is ahead
+ *   hold-reports.ts         tells the daemon what is held; nothing else keeps a post that is ahead from other readers
  *   confirm-posts.ts        confirms posts
  */
 import type { AddressedPage, AddressedPost, Agent, TakeOptions } from '../../client/client.ts';
@@ -107,7 +107,8 @@ export class ConfirmExplicit implements Keeper {
 
   /**
    * Holds a post that `ask` shows, and returns its receipt.
-   * @param ahead Needed unless the record has a post with this print.
+   * @param print The post's `printOf`.
+   * @param ahead The post as the daemon has named it. It is needed only if the record lacks the post.
    */
   keepShown(
     agent: Agent,
@@ -119,7 +120,10 @@ export class ConfirmExplicit implements Keeper {
     return item?.receipt;
   }
 
-  /** From now on, the daemon is made to cancel the held orphans. Their holds last, because the session's notice rests on them. */
+  /**
+   * After each report, has the daemon cancel the held child jobs whose parent has ended. They stay held, because a session is
+   * told of a cancel only for a held job.
+   */
   watchChildren(): void {
     this.reports.onReported = (agent) => void Promise.allSettled(this.record.held.map((post) => isOrphan(agent, post)));
   }

@@ -22,7 +22,8 @@ interface Parts {
  * Confirming again is safe.
  * @param names Receipts, or ids that only one of the posts has.
  * @throws Plane3Error `mcp.not-held` before anything is confirmed; `mcp.unconfirmed` if the broker does not answer;
- *   `mcp.pending-again` if the daemon still has one of the posts, as after a restore.
+ *   `mcp.pending-again` if the daemon says that one is still pending, as after a restore. It is asked only about those whose
+ *   confirmation the broker has not acknowledged in this call.
  */
 export async function confirmPosts(parts: Parts, names: readonly string[]): Promise<void> {
   const { record, connection, reports } = parts;
@@ -46,7 +47,8 @@ async function confirmCopy(connection: HoldingConnection, post: RecordedPost): P
   // A confirmed copy no longer names its entry.
   const entry = entryOf(post);
   let outcome = await post.claim.post.confirm();
-  // The wait begins after the first attempt, whose timeout makes the client reclaim a copy that the broker has forgotten.
+  // If the broker has forgotten the copy, the first attempt times out, and only then does the client reclaim the copy. So the
+  // time for further attempts counts from here.
   const until = performance.now() + RECONNECT_MS;
   while (outcome.kind === 'unanswered' && performance.now() < until) {
     await pause(250);
@@ -57,8 +59,8 @@ async function confirmCopy(connection: HoldingConnection, post: RecordedPost): P
 }
 
 /**
- * Confirms those of the posts that are ahead, and then asks the daemon about all of them. It fails without a daemon only if
- * some are ahead.
+ * Confirms those of the posts that are ahead, and then asks the daemon about all of them. If none is ahead, a missing daemon is
+ * no error.
  * @returns How many of the posts may be pending nevertheless.
  */
 async function confirmByDaemon(

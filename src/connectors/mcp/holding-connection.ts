@@ -36,7 +36,7 @@ export class HoldingConnection {
     this.#isTaking = true;
     try {
       this.#connection ??= await connect(this.#withAgent).then((made) => ({ ...made, read: made.agent.openRead() }));
-      // Connecting does not count, because it waits for a daemon that hangs.
+      // The time limit begins after connecting, which can take long if the daemon hangs.
       const overdue = AbortSignal.timeout(Math.ceil(options.waitMs) + OVERDUE_MS);
       const signal = AbortSignal.any([options.signal, overdue]);
       const fetchCopies = async (waitMs: number): Promise<readonly Surfaced[]> => {

@@ -2,11 +2,13 @@
  * Records what the model has seen, in a server with `--confirm explicit`. The record does no I/O, and only the daemon knows whether
  * a post is still pending. These words are used here and in the files that use the record:
  *
+ *   answer   The result of a call of `inbox` or `ask`. It is not a reply to a post.
+ *   copy     The message with which the broker delivers a post to this agent.
  *   held     The server has fetched the post, and keeps it from the agent's other readers until it ends: until it is
  *            confirmed, cancelled or withdrawn.
- *   shown    The post is held, and an answer has had it.
+ *   shown    The post is held, and the model has got it in an answer.
  *   ahead    The post is held, but the daemon has named it before the broker has delivered its copy.
- *   shelved  The post is shown, and a person has stopped the turn since. No answer has it until that person prompts again.
+ *   shelved  The post is shown, and a person has stopped the turn since. Answers leave it out until the next prompt.
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Item, RECENT_MAX, repeatOf } from './keeper.ts';
@@ -31,7 +33,7 @@ export class PostRecord {
     return itemsOf(this.held.filter(({ isShelved }) => isShelved));
   }
 
-  /** The posts that the next answer has before any new one. */
+  /** The posts that the next answer shows before any new one. */
   get due(): Item[] {
     const due = this.held.filter(({ state, isShelved }) => state !== 'shown' && !isShelved);
     return due.map(({ state, item }) => (state === 'repeating' ? repeatOf(item) : item));
