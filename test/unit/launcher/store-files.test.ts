@@ -38,7 +38,7 @@ function recordOf(checksum, seq: number, content: Buffer): Buffer {
 
 it.each(RELEASES)('the store of release %s has no damage', async (release) => {
   const root = sampleOf(release);
-  expect(checkedStreams(root)).toHaveLength(8);
+  expect(checkedStreams(root)).toHaveLength(10);
   expect(await findDamage(root)).toEqual({});
 });
 
