@@ -107,26 +107,54 @@ it('an answer that comes while no daemon runs wakes the job, and a restart does 
   expect(await questionsOf(bob)).toHaveLength(1);
 });
 
-it.each(['cancelled', 'dropped'])('a question that was %s under an earlier daemon is asked anew', async (how) => {
+/**
+ * Serves a job that is suspended for ann, but is set aside only after `letGo`, so that no daemon can wake it until then. The
+ * worker waits for the handler to end.
+ */
+async function heldBack(id: string) {
   const [user, release, ann] = await team('user', 'release', 'ann');
-  const restarted = Promise.withResolvers();
-  // The worker sets the job aside only when its handler has ended, so the first daemon cannot wake it.
-  release.serve((job) => approvedBy(ann)(job).finally(() => restarted.promise), { graceMs: 120_000 });
-  const job = { to: release.name, id: how };
+  const [suspended, held] = [Promise.withResolvers(), Promise.withResolvers()];
+  const hold = () => {
+    suspended.resolve(undefined);
+    return held.promise;
+  };
+  release.serve((job) => approvedBy(ann)(job).finally(hold), { graceMs: 120_000 });
+  const job = { to: release.name, id };
   await user.post({ ...job, text: 'v1' });
+  await suspended.promise;
   await hasPending(ann, 1);
+  return { user, release, ann, job, letGo: () => held.resolve(undefined) };
+}
+
+async function dropQuestion(agent) {
+  const stop = agent.serve(() => Promise.reject(new ParkNowError('not now')));
+  await agent.dropParked((await hasParked(agent)).key);
+  await stop();
+}
+
+it.each(['cancelled', 'dropped'])('a question that was %s under an earlier daemon is asked anew', async (how) => {
+  const { user, release, ann, job, letGo } = await heldBack(how);
   if (how === 'cancelled') await release.cancel({ to: ann.name, id: (await questionsOf(ann))[0].id });
-  else {
-    const stop = ann.serve(() => Promise.reject(new ParkNowError('not now')));
-    await ann.dropParked((await hasParked(ann)).key);
-    await stop();
-  }
+  else await dropQuestion(ann);
   // The writer goes in order, so it has passed the cancel or the notice once a later post is pending.
   await release.post({ to: user.name, text: 'later' });
   await hasPending(user, 1);
   await succeed('down', 'delivery');
   await up();
-  restarted.resolve(undefined);
+  letGo();
+  await answer(ann, 'yes', 2);
+  expect(textOf(await user.ask(job, { waitMs: 90_000 }))).toBe('v1: yes');
+});
+
+it('a dropped question is asked anew although its notice has left the history', async () => {
+  const { user, release, ann, job, letGo } = await heldBack('no-notice');
+  await dropQuestion(ann);
+  await release.post({ to: user.name, text: 'later' });
+  await hasPending(user, 1);
+  await succeed('purge', '--sender', ann.name, '--yes');
+  letGo();
+  await until(async () => (await questionsOf(ann)).length === 2 || release.runs.length > 3, 'nothing happens');
+  expect(release.runs.length).toBeLessThanOrEqual(3);
   await answer(ann, 'yes', 2);
   expect(textOf(await user.ask(job, { waitMs: 90_000 }))).toBe('v1: yes');
 });

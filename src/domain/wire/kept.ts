@@ -29,7 +29,10 @@ const UNKEPT: Readonly<Record<Unkept, string>> = {
 export const unkeptText = (why: Unkept): string =>
   `${UNKEPT[why]}, so further ones are only in the history, and a repeated run may ask those children again`;
 
-/** Without `seq`, the child has not been asked yet, and replaces the one with the number before it. */
+/**
+ * A child may have several rows, which add up. If none has `seq`, the child has not been asked yet. It replaces the child with
+ * the number before it.
+ */
 const childRowSchema = z.object({
   parent: jobKeySchema,
   id: childIdSchema,

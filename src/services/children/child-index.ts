@@ -23,8 +23,8 @@ export interface ParentJob {
    */
   weight: number;
   /**
-   * The sequence in CHAT of the last post (a child of this job, or a child's outcome) for which the writer has stored, or will
-   * store, a record in INBOX. It is 0 if there was no such post in the current serving period.
+   * The sequence in CHAT of the last post (a child of this job, or a post that ends one) for which the writer has stored, or
+   * will store, a record in INBOX. It is 0 if there was no such post in the current serving period.
    */
   lastPost: number;
   /**

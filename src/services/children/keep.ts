@@ -1,8 +1,8 @@
 /**
  * Builds the extra messages that the writer stores in INBOX beside a post's entries. For a child job that is a row which links
- * it to its parent. For the reply to a child job it is an "outcome", a copy of the reply that is kept for the parent. If a post
- * is fanned out again, the same messages result. They do not count against a member's quota, but a large outcome needs free
- * space in the store (`outcome-room.ts`).
+ * it to its parent. For the reply to a child job it is an "outcome", a copy of the reply that is kept for the parent. For the
+ * notice that a child was parked or cancelled it is another row. If a post is fanned out again, the same messages result. They
+ * do not count against a member's quota, but a large outcome needs free space in the store (`outcome-room.ts`).
  */
 import { hash } from 'node:crypto';
 import { linkOf } from '../../domain/client/child.ts';

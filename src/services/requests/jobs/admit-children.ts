@@ -63,7 +63,8 @@ function admit({ children, sweep, writer }: RequestPorts, member: Member, wanted
     // The run is about to look at the child, and so finds all that has happened until now.
     known.hasNews = false;
     const { number, seq } = known;
-    return { state: 'known', number, seq, to: known.to, ...(hasOutcome(known) && { hadOutcome: true }) };
+    const hadOutcome = hasOutcome(known) || known.wasClosed;
+    return { state: 'known', number, seq, to: known.to, ...(hadOutcome && { hadOutcome }) };
   }
   const wokenBy = children.latest(member, job?.unread)?.to;
   if (to !== undefined && wokenBy !== undefined && isNamed(wokenBy, to)) return { state: 'changed' };
