@@ -26,6 +26,8 @@ const settings = {
   YARN_GLOBAL_FOLDER: join(folder, 'yarn'),
   YARN_ENABLE_TELEMETRY: 'false',
   YARN_NPM_REGISTRY_SERVER: '',
+  // Otherwise the result would depend on the day: Yarn refuses a release of a library that is less than a day old.
+  YARN_NPM_MINIMAL_AGE_GATE: '0',
 };
 
 function run(cwd: string, program: string, ...words: string[]) {

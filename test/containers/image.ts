@@ -32,6 +32,8 @@ async function buildBase() {
   writeFileSync(aptOptions, `${settings.join('\n')}\n`);
   const options = [
     '--variant=minbase',
+    // Node.js needs this library.
+    '--include=libatomic1',
     `--aptopt=${aptOptions}`,
     // The folder is thrown away if this fails, so dpkg need not sync each file.
     '--dpkgopt=force-unsafe-io',
