@@ -259,7 +259,7 @@ it('in a mounted folder or a clone that root owns, the error has the uid and the
   const exported = await ran(1, service, 'agent', 'export', 'bob', '--out', at('read-only/bob.creds'));
   expect(exported.stderr).toContain(`chown ${SERVICE} ${at('read-only')}`);
 
-  cpSync('scripts/bootstrap.mjs', at('clone/scripts/bootstrap.mjs'));
+  for (const path of ['bin', 'scripts/bootstrap.mjs']) cpSync(path, at(`clone/${path}`), { recursive: true });
   const asService = `process.setuid(${SERVICE}); import('${at('clone/scripts/bootstrap.mjs')}')`;
   const started = spawnSync(process.execPath, ['-e', asService], { encoding: 'utf8' });
   expect(started).toMatchObject({ status: 1, stderr: expect.stringContaining(`chown -R ${SERVICE}`) });
