@@ -26,7 +26,7 @@ import { brokerLog, portsOf, startBroker, startError } from '../services/local/b
 import type { BrokerTls } from '../services/local/broker/broker-config.ts';
 import { refuseDeniedStore } from '../services/local/broker/broker-owner.ts';
 import { findMesh, recordMeshLocked } from '../services/local/broker/mesh-registry.ts';
-import { cotalHome, findNatsServer } from '../services/local/broker/nats-binary.ts';
+import { cotalHome, findNatsServer, type NatsServer } from '../services/local/broker/nats-binary.ts';
 import { readSettings, saveSettings, trustOf } from '../services/local/broker/saved-settings.ts';
 import {
   accountsOf,
@@ -85,6 +85,8 @@ export class Mesh {
   /** Undefined in open mode. */
   #keys: MeshKeys | undefined;
   #running: RecordedIdentity | undefined;
+  /** The nats-server that COTAL_NATS_SERVER names, once it has been checked. */
+  #binary: NatsServer | undefined;
   #url = '';
   #process: ChildProcess | undefined;
   #loader: StreamLoader | undefined;
@@ -140,9 +142,9 @@ export class Mesh {
     checkOwnCertificate(settings);
     if (settings.servers !== undefined) this.#options.progress('asking the servers');
     this.#settings = settings.servers ? await admitServers({ root, space: this.#space, settings }) : settings;
-    if (settings.servers === undefined) await this.#refuseOldBroker();
     // Remove old stop marks. A mark that appears from now on means that somebody wants to stop this mesh.
     for (const what of ['delivery', 'manager', 'broker'] as const) clearStopped({ root, what, space: this.#space });
+    if (settings.servers === undefined) await this.#refuseOldBroker();
     if (planned.settings.mode === 'auth') this.#keys = await meshKeys({ root, space: this.#space, create: true });
   }
 
@@ -198,7 +200,7 @@ export class Mesh {
     const { root, progress } = this.#options;
     refuseDeniedStore(root);
     progress('looking for nats-server');
-    const binary = await findNatsServer({ progress });
+    const binary = this.#binary ?? (await findNatsServer({ progress }));
     const { host, durability, tls, certificate } = this.settings;
     const files: BrokerTls | undefined = tls ? (certificate ?? (await this.#keepCertificates())) : undefined;
     const log = brokerLog(root, this.#space);
@@ -373,7 +375,7 @@ export class Mesh {
   /** Checks the workspace's running broker, or else the one that COTAL_NATS_SERVER names, before anything is changed. */
   async #refuseOldBroker(): Promise<void> {
     const { root, numbers } = this.#options;
-    if (this.#running === undefined && process.env.COTAL_NATS_SERVER) await findNatsServer();
+    if (this.#running === undefined && process.env.COTAL_NATS_SERVER) this.#binary = await findNatsServer();
     const listed = this.#running && portsOf(root, this.#running.pid);
     if (listed === undefined) return;
     const url = this.#reachable(listed);

@@ -186,7 +186,7 @@ it('a worker names an interpreter that cannot run its script, and takes no post'
 
 it('status and doctor say that the daemon is of another version than the command, and pass', LONG, async () => {
   const upgraded = at('upgraded');
-  for (const name of ['src', 'package.json']) cpSync(name, join(upgraded, name), { recursive: true });
+  for (const name of ['bin', 'src', 'package.json']) cpSync(name, join(upgraded, name), { recursive: true });
   symlinkSync(resolve('node_modules'), join(upgraded, 'node_modules'));
   const own = JSON.parse(readFileSync('package.json', 'utf8'));
   writeFileSync(join(upgraded, 'package.json'), JSON.stringify({ ...own, version: '99.0.0' }));

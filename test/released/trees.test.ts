@@ -42,7 +42,7 @@ async function expectTreesToFinish(mesh: MeshSample): Promise<void> {
     { id: children['order-7'][1], parent: { id: 'order-7' } },
     { id: children['order-8'][1], parent: { id: 'order-8' }, trace },
   ]);
-  expect((await mesh.inbox('asker')).sort()).toEqual(['paid 7\ndone today', 'paid 8\ndone today']);
+  expect((await mesh.inbox('asker')).sort()).toEqual(['paid 7\ndone today', 'paid 8\ndone today\n']);
   const tree = (await mesh.cotal('job order-7 --json')).stdout.trim().split('\n');
   expect(tree.map((line) => JSON.parse(line))).toMatchObject(
     ['order-7', ...children['order-7']].map((id) => ({ id, state: 'answered' })),
