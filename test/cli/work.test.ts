@@ -67,7 +67,7 @@ it('cotal work --reply posts the command’s stdout, and no post id or text is i
   await worked('ann', '--reply --limit 3', script);
   const [first, second, ...others] = await replies();
   expect(textOf(first)).toBe(
-    'local.to_ann team.ann %2D..%2F%24%28touch%20x%29%20%27%C3%A9%00%0A 1 $(touch x); grüß\n{"kind":"data","data":[1]}',
+    'local.to_ann team.ann %2D..%2F%24%28touch%20x%29%20%27%C3%A9%00%0A 1 $(touch x); grüß\n{"kind":"data","data":[1]}\n',
   );
   expect(first).toMatchObject({ replyTo: id, contextId: 'c-1', hops: 1, mentions: ['to_ann'] });
   expect(textOf(second)).toMatch(/ sha256:[0-9a-f]{64} 1 long$/);
