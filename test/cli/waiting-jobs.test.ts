@@ -220,7 +220,7 @@ it('a deadline beside suspend is refused, and so is a command that cannot reach 
   release.serve(({ ask }) => ask({ to: ann.name, text: 'ok?' }, { ...SUSPEND, waitMs: 5 }).catch(({ code }) => code));
   expect(textOf(await user.ask({ to: release.name, text: 'v1' }))).toBe('client.option');
   const ask = askOf(script, ann);
-  startWorker(script.name, `${ask} --wait 5m || printf "$? "; COTAL_ASK_LOG=/nowhere ${ask} || echo $?`);
+  startWorker(script.name, `${ask} --wait 5m || printf "$? "; COTAL_ASK_LOG=$PWD/nowhere ${ask} || echo $?`);
   expect(textOf(await user.ask({ to: script.name, text: 'v1' }))).toBe('64 65');
   expect(await questionsOf(ann)).toEqual([]);
 });
