@@ -3,7 +3,7 @@
  *
  *   post-record.ts          records what the model has seen, and defines held, shown, ahead and shelved
  *   holding-connection.ts   fetches copies, and keeps them from the agent's other readers
- *   hold-reports.ts         tells the daemon what is held; nothing else keeps a post that is ahead from other readers
+ *   hold-reports.ts         tells the daemon what is held, so that it gives a post that is ahead to no other reader
  *   confirm-posts.ts        confirms posts
  */
 import type { AddressedPage, AddressedPost, Agent, TakeOptions } from '../../client/client.ts';
@@ -89,7 +89,7 @@ export class ConfirmExplicit implements Keeper {
     if (ended === undefined) return 'unanswered';
     if (ended.length === 0) return 'checked';
     for (const { post, ending } of ended) this.#connection.release(post, ending);
-    // A restore makes a post pending again, and the daemon would hide it while this server reports a hold.
+    // Report the end of these holds at once. Otherwise the daemon would hide a post that a restore has made pending again.
     await this.reports.report(agent);
     await this.#connection.closeIfIdle();
     return 'checked';
@@ -121,8 +121,8 @@ export class ConfirmExplicit implements Keeper {
   }
 
   /**
-   * After each report, has the daemon cancel the held child jobs whose parent has ended. They stay held, because a session is
-   * told of a cancel only for a held job.
+   * For a session: after each report, asks the daemon to cancel each held child job whose parent has ended. Such a job stays
+   * held, because the session is told of a cancel only for a held job.
    */
   watchChildren(): void {
     this.reports.onReported = (agent) => void Promise.allSettled(this.record.held.map((post) => isOrphan(agent, post)));

@@ -22,19 +22,19 @@ interface Parts {
  * Confirming again is safe.
  * @param names Receipts, or ids that only one of the posts has.
  * @throws Plane3Error `mcp.not-held` before anything is confirmed; `mcp.unconfirmed` if the broker does not answer;
- *   `mcp.pending-again` if the daemon says that one is still pending, as after a restore. It is asked only about those whose
- *   confirmation the broker has not acknowledged in this call.
+ *   `mcp.pending-again` if the daemon says that a post is still pending, as after a restore.
  */
 export async function confirmPosts(parts: Parts, names: readonly string[]): Promise<void> {
   const { record, connection, reports } = parts;
   const chosen = names.map((name) => record.withName(name));
   const outcomes = await Promise.all(chosen.map((post) => confirmCopy(connection, post)));
+  // `noted` means that the copy was gone. Only the daemon can tell whether a post without a copy is still pending.
   const unacknowledged = chosen.filter((_, at) => outcomes[at] === undefined || outcomes[at].kind === 'noted');
   const pendingAgain = await confirmByDaemon(parts, unacknowledged).finally(() => {
     void reports.report();
     return connection.closeIfIdle();
   });
-  // A check of `inbox` that ran meanwhile has taken these posts for withdrawn, but the model has ended them itself.
+  // A call of `inbox` may have marked these posts as withdrawn meanwhile. The model has confirmed them, so it needs no notice.
   record.markEndsReported(record.withdrawn.filter((item) => chosen.some((post) => post.item === item)));
   const failed = outcomes.find((outcome) => outcome?.kind === 'unanswered');
   if (failed !== undefined) throw new Plane3Error('mcp.unconfirmed', { reason: failed.why });
@@ -47,8 +47,8 @@ async function confirmCopy(connection: HoldingConnection, post: RecordedPost): P
   // A confirmed copy no longer names its entry.
   const entry = entryOf(post);
   let outcome = await post.claim.post.confirm();
-  // If the broker has forgotten the copy, the first attempt times out, and only then does the client reclaim the copy. So the
-  // time for further attempts counts from here.
+  // The time limit begins after the first attempt. If the broker has forgotten the copy, that attempt has to time out before
+  // the client reclaims the copy.
   const until = performance.now() + RECONNECT_MS;
   while (outcome.kind === 'unanswered' && performance.now() < until) {
     await pause(250);

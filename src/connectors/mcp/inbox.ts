@@ -168,7 +168,7 @@ export class McpInbox {
     return { cancelled, withdrawn };
   }
 
-  /** Adds the jobs that are over. After `markNamed`, no later answer has those that have fitted. */
+  /** Adds as many of the ended jobs to the answer as fit. `markNamed` keeps those out of later answers. */
   #namingEnds(answer: Answer, ended: EndedJob[]): { noted: Answer; markNamed(): Promise<void> } {
     let noted = answer;
     const named: Item[] = [];
@@ -193,7 +193,7 @@ export class McpInbox {
     await this.explicit?.reports.report();
   }
 
-  /** It leaves room for the mark of a repeat. */
+  /** Returns the post's first page, with room left for the field `repeated`. */
   #pageOf(agent: Agent, message: Message, seq: number | null): Shown {
     const receipt = this.explicit && { receipt: receiptOf(message, seq) };
     const shown = shownTo(agent, message, seq);

@@ -14,7 +14,7 @@ export interface Item {
   /** The post's `printOf`. */
   readonly print: string;
   readonly member: Member;
-  /** In which it had its number. */
+  /** The store's epoch in which the post got its number. */
   readonly epoch: Epoch;
   readonly isAddressed: boolean;
   /** The first part of it, which fits into an answer. */
