@@ -72,7 +72,7 @@ export const launcherErrors = defineErrors({
   'up.damaged-unrecorded': {
     kind: 'refuse',
     template: 'files of {streams} are damaged, and their rebuild cannot be recorded: {reason}',
-    help: 'Nothing was changed. Rename your last backup, so that the next one cannot replace it. Then correct or delete that file, and repeat this command.',
+    help: 'Nothing was changed. Rename your last backup, so that the next one cannot replace it. Then correct or delete losses.json, and repeat this command.',
   },
   'up.differs': {
     kind: 'refuse',
