@@ -3,7 +3,7 @@
  *
  *   post-record.ts          records what the model has seen, and defines held, shown, ahead and shelved
  *   holding-connection.ts   fetches copies, and keeps them from the agent's other readers
- *   hold-reports.ts         tells the daemon what is held, so that it gives a post that is ahead to no other reader
+ *   hold-reports.ts         tells the daemon what is held, so that no other read of the addressed posts gets it
  *   confirm-posts.ts        confirms posts
  */
 import type { AddressedPage, AddressedPost, Agent, TakeOptions } from '../../client/client.ts';
@@ -122,7 +122,7 @@ export class ConfirmExplicit implements Keeper {
 
   /**
    * For a session: after each report, asks the daemon to cancel each held child job whose parent has ended. Such a job stays
-   * held, because the session is told of a cancel only for a held job.
+   * held, because the session's listener announces a cancel only for a held job.
    */
   watchChildren(): void {
     this.reports.onReported = (agent) => void Promise.allSettled(this.record.held.map((post) => isOrphan(agent, post)));

@@ -47,8 +47,8 @@ async function confirmCopy(connection: HoldingConnection, post: RecordedPost): P
   // A confirmed copy no longer names its entry.
   const entry = entryOf(post);
   let outcome = await post.claim.post.confirm();
-  // The time limit begins after the first attempt. If the broker has forgotten the copy, that attempt has to time out before
-  // the client reclaims the copy.
+  // The time limit begins after the first attempt, because the client notices that the broker has forgotten a copy only when
+  // that attempt times out.
   const until = performance.now() + RECONNECT_MS;
   while (outcome.kind === 'unanswered' && performance.now() < until) {
     await pause(250);

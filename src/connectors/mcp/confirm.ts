@@ -69,7 +69,7 @@ export class McpConfirm {
     if (stillHeld().length === 0) return [];
     const answered = await this.#withAgent(async (agent) => {
       const replies = questions.map(({ head, page }) => agent.hasReplied({ message: head, seq: page.seq }));
-      // Check only these questions. Any other cancelled job must stay held, or the session is not told of its cancel.
+      // Check only these questions. Any other cancelled job must stay held, or the session's listener misses its cancel.
       const [found] = await Promise.all([Promise.allSettled(replies), this.#keeper.withdrawEnded(agent, questions)]);
       return questions.filter((_, at) => found[at]?.status === 'fulfilled' && found[at].value);
     }).catch((): Item[] => []);

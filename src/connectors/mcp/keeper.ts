@@ -14,7 +14,7 @@ export interface Item {
   /** The post's `printOf`. */
   readonly print: string;
   readonly member: Member;
-  /** The store's epoch in which the post got its number. */
+  /** The store's epoch when the post was fetched. The post's number is valid only in that epoch. */
   readonly epoch: Epoch;
   readonly isAddressed: boolean;
   /** The first part of it, which fits into an answer. */

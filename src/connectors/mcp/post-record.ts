@@ -7,7 +7,8 @@
  *   held     The server has fetched the post, and keeps it from the agent's other readers until it ends: until it is
  *            confirmed, cancelled or withdrawn.
  *   shown    The post is held, and the model has got it in an answer.
- *   ahead    The post is held, but the daemon has named it before the broker has delivered its copy.
+ *   ahead    The post is held, but the daemon has named it before the broker has delivered its copy. A reader that
+ *            fetches copies can still get that copy.
  *   shelved  The post is shown, and a person has stopped the turn since. Answers leave it out until the next prompt.
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
