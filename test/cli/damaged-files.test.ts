@@ -265,7 +265,9 @@ it('nor does it start the broker on damaged files if it cannot record their rebu
   writeFileSync(losses, '{"version":1,"lost":[');
   const before = storeNow();
   const { stdout, stderr } = await cotal(UP, { code: 1 });
-  expect(stdout + stderr).toMatch(/CHAT_other are damaged.*losses.json.*Rename your last backup.*delete losses.json/s);
+  expect(stdout + stderr).toMatch(
+    /CHAT_other are damaged.*losses.json.*Before you delete it, rename your last backup/s,
+  );
   expect(storeNow()).toEqual(before);
   rmSync(losses);
   expect(await up('--no-delivery --no-manager')).toContain('rebuilt space other too');

@@ -72,7 +72,7 @@ export const launcherErrors = defineErrors({
   'up.damaged-unrecorded': {
     kind: 'refuse',
     template: 'files of {streams} are damaged, and their rebuild cannot be recorded: {reason}',
-    help: 'Nothing was changed. Rename your last backup, so that the next one cannot replace it. Then correct or delete losses.json, and repeat this command.',
+    help: 'Nothing was changed. Make losses.json readable, and repeat this command. Delete that file only if you cannot, because it records earlier losses and any unfinished rebuild. Before you delete it, rename your last backup, or the next backup may replace that one.',
   },
   'up.differs': {
     kind: 'refuse',
