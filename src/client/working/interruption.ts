@@ -6,7 +6,7 @@ import type { RunEnd } from './runner.ts';
 
 /**
  * `waits`: the child has no outcome yet, and the job is set aside until it has one. `changed`: the question was not sent, because
- * the job was woken by another child of the same recipient, and has not asked for that one.
+ * the job was woken twice in a row, last by this recipient, and has asked for neither of those children.
  */
 export const interruptionSchema = z.object({ why: z.enum(['waits', 'changed']), child: silentChildSchema });
 export type Interruption = z.infer<typeof interruptionSchema>;

@@ -41,7 +41,7 @@ const childRowSchema = z.object({
   to: principalSchema.optional(),
   /** The sequence of its reply, if the store had no room to keep that. */
   unkeptReply: sequenceSchema.optional(),
-  /** True: the child has woken its parent. False: a run has asked for it since. The parent's latest such row counts. */
+  /** True: the child has woken its parent. False: a run has asked for it since. The order of such rows counts. */
   unread: z.boolean().optional(),
   /** The child was parked or cancelled. */
   closed: z.boolean().optional(),
