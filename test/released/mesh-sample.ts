@@ -21,7 +21,8 @@ export class MeshSample {
     this.ws = new Workstation({}, { manager });
     onTestFinished(async () => void (await this.ws.dispose()));
     unpack(`${kind}-${release}.tgz`, this.ws.folder);
-    this.expected = JSON.parse(readFileSync(this.file('expected.json'), 'utf8'));
+    if (existsSync(this.file('expected.json')))
+      this.expected = JSON.parse(readFileSync(this.file('expected.json'), 'utf8'));
   }
 
   file = (name: string) => join(this.ws.folder, name);

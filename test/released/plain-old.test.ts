@@ -5,7 +5,18 @@ import { MeshSample } from './mesh-sample.ts';
 
 reuseProcess();
 
-const PLAIN = ['1e68fec', '7303694', '9b8f58a', '17c3602', 'f93d59a', '5f06649', '5aa8d62', '071d846', '057445d'];
+const PLAIN = [
+  '1e68fec',
+  '7303694',
+  '9b8f58a',
+  '17c3602',
+  'f93d59a',
+  '5f06649',
+  '5aa8d62',
+  '071d846',
+  '057445d',
+  '3d30855',
+];
 
 it.each(PLAIN)('the workspace of release %s opens whole, and delivers', async (release) => {
   const mesh = new MeshSample(release).withWorkspace();

@@ -1,12 +1,12 @@
-/** What release 3d30855 stored: a workspace, its backup and an exported agent. */
+/** What release fc99b02 stored: a workspace, its backup and an exported agent. */
 import { it } from 'vitest';
 import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
 
 reuseProcess();
 
-it('the workspace of release 3d30855 opens whole, and delivers', async () => {
-  const mesh = new MeshSample('3d30855').withWorkspace();
+it('the workspace of release fc99b02 opens whole, and delivers', async () => {
+  const mesh = new MeshSample('fc99b02').withWorkspace();
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();
@@ -14,8 +14,8 @@ it('the workspace of release 3d30855 opens whole, and delivers', async () => {
   await mesh.expectDelivering();
 });
 
-it('the backup of release 3d30855 is restored, and its exported agent reads', async () => {
-  const mesh = new MeshSample('3d30855');
+it('the backup of release fc99b02 is restored, and its exported agent reads', async () => {
+  const mesh = new MeshSample('fc99b02');
   await mesh.cotal('restore mesh.backup --keep-credentials');
   await mesh.expireCredentials();
   await mesh.up();

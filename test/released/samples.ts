@@ -26,6 +26,7 @@ export const RELEASES = [
   '071d846',
   '057445d',
   '3d30855',
+  'fc99b02',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
