@@ -246,7 +246,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'silent-sweep': {
     what: 'the sweep takes jobs as ended if the broker does not say where they are',
     ...CHILDREN,
-    file: 'src/services/requests/jobs/child-sweep.ts',
+    file: 'src/services/job-watch/child-sweep.ts',
     original: 'await orSilent(ownStandings(this.#ports, jobs))',
     mutated: "await ownStandings(this.#ports, jobs).catch(() => jobs.map(() => 'unwanted'))",
   },

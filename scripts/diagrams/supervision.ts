@@ -134,6 +134,7 @@ export const supervision: readonly Program[] = [
                 ],
               },
               { name: 'hand-off', restart: 'always', about: 'turns entries into copies, and removes confirmed ones' },
+              { name: 'job-watch', restart: 'always', about: 'wakes waiting jobs, and cleans up after ended ones' },
               { name: 'rails', restart: 'always', about: 'answers requests to the daemon' },
             ],
           },

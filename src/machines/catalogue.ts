@@ -11,6 +11,7 @@ import { roomWaitMachine } from './client/room-wait.machine.ts';
 import { brokerWatchMachine } from './daemon/broker-watch.machine.ts';
 import { credentialMachine } from './daemon/credential.machine.ts';
 import { daemonMachine } from './daemon/daemon.machine.ts';
+import { jobWatchMachine } from './daemon/job-watch.machine.ts';
 import { leaseMachine } from './daemon/lease.machine.ts';
 import { nameWaitMachine } from './daemon/name-wait.machine.ts';
 import { railsMachine } from './daemon/rails.machine.ts';
@@ -77,6 +78,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     credentialMachine,
     leaseMachine,
     railsMachine,
+    jobWatchMachine,
     nameWaitMachine,
   ],
   writer: [fanoutMachine],

@@ -58,6 +58,7 @@ import { handOffMachine } from '../reader/hand-off.machine.ts';
 import { type ReaderInput, type ReaderReport, readerMachine } from '../reader/reader.machine.ts';
 import { registryMachine } from '../registry/registry.machine.ts';
 import { type FanoutReport, fanoutMachine } from '../writer/fanout.machine.ts';
+import { jobWatchMachine } from './job-watch.machine.ts';
 import { type LeaseInput, type LeaseReport, leaseMachine } from './lease.machine.ts';
 import { type RailsReport, railsMachine } from './rails.machine.ts';
 
@@ -112,7 +113,7 @@ export type DaemonEvent =
   | { type: 'connection.replaced' }
   | { type: 'credential.lapsed' }
   | { type: 'membership.asked'; key: string; ask: Ask }
-  /** The writer no longer gets updates of grants and memberships, or the machine `hand-off` has failed. */
+  /** The writer no longer gets updates of grants and memberships, or the machine `hand-off` or `job-watch` has failed. */
   | { type: 'stores.lost'; why: string }
   | { type: 'all.closed' };
 
@@ -168,6 +169,7 @@ const daemon = setup({
     fanout: fanoutMachine,
     reader: readerMachine,
     'hand-off': handOffMachine,
+    'job-watch': jobWatchMachine,
     rails: railsMachine,
   },
   actions: {
@@ -328,7 +330,12 @@ export const daemonMachine = daemon.createMachine({
           ...begins('Serving'),
           description: 'Copies posts and hands them off.',
           exit: 'closeStores',
-          invoke: [ongoing('fanout'), ongoing('reader', ({ context }) => context.reader), ongoing('hand-off')],
+          invoke: [
+            ongoing('fanout'),
+            ongoing('reader', ({ context }) => context.reader),
+            ongoing('hand-off'),
+            ongoing('job-watch'),
+          ],
           initial: 'Looping',
           states: {
             Looping: {

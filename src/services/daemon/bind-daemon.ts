@@ -15,6 +15,7 @@ import {
 import { daemonMachine, type NameFact, type StepFact } from '../../machines/daemon/daemon.machine.ts';
 import { systemMachine } from '../../machines/daemon/system.machine.ts';
 import { ask, listen } from '../bind-effects.ts';
+import { bindJobWatch } from '../job-watch/bind-job-watch.ts';
 import type { Silent, Stoppable } from '../ports.ts';
 import { bindHandOff, bindReader } from '../reader/bind-reader.ts';
 import { bindRegistry } from '../registry/bind-registry.ts';
@@ -139,6 +140,7 @@ function bindDaemon(services: DaemonServices & { space: string }) {
       fanout: bindFanout(services),
       reader: bindReader(services),
       'hand-off': bindHandOff(services),
+      'job-watch': bindJobWatch(services),
       rails: bindRails(services),
     },
     actions: {

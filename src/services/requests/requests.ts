@@ -17,8 +17,6 @@ import { postingHandlers } from './handlers/posting.ts';
 import { readerHandlers } from './handlers/readers.ts';
 import { HistoryIndex } from './history/history-index.ts';
 import { InOrder } from './in-order.ts';
-import { ChildSweep } from './jobs/child-sweep.ts';
-import { Wakes } from './jobs/wakes.ts';
 import { lifecycleOf, mustHaveWriter, type Operation, type RequestPorts } from './operation.ts';
 import type { JobPorts, PeriodParts } from './period-parts.ts';
 import type { Aside } from './read-turns.ts';
@@ -37,20 +35,17 @@ export const operations: { readonly [O in DeliveryOp | AdminOp]: Operation<O> } 
 };
 
 /** Adds what only requests use to the parts of a serving period. */
-export function requestPorts(parts: PeriodParts): RequestPorts & { readonly wakes: Wakes } {
+export function requestPorts(parts: PeriodParts): RequestPorts {
   const moves = new InOrder();
   const ports: JobPorts = { ...parts, moving: (agent, work) => moves.run(nameOf(agent), '', work) };
-  const all: ReturnType<typeof requestPorts> = {
+  return {
     ...ports,
     changes: new InOrder(),
     history: new HistoryIndex(ports),
     outcomes: new KeptOutcomes(ports),
-    sweep: new ChildSweep(ports),
-    wakes: new Wakes(() => all),
     waiting: new WaitingPosts(ports),
     parkingRoom: new ParkingRoom(ports.storeSize),
   };
-  return all;
 }
 
 export function serveRails(ports: RequestPorts, listener: { bound(): void; lost(why: string): void }): Stoppable {

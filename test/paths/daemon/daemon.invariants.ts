@@ -17,7 +17,7 @@ const order = [
   'armSignals',
   'lease',
 ];
-const serving = ['fanout', 'reader', 'hand-off'];
+const serving = ['fanout', 'reader', 'hand-off', 'job-watch'];
 const ends: Readonly<Record<string, string>> = {
   stopped: 'Stopped',
   'broker-gone': 'BrokerGone',

@@ -28,6 +28,7 @@ export const compared: ReadonlySet<string> = new Set([
   'reader',
   'lane',
   'hand-off',
+  'job-watch',
   'rails',
 ]);
 

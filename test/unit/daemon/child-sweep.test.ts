@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { ChildIndex } from '../../../src/services/children/child-index.ts';
 import { keptOf } from '../../../src/services/children/keep.ts';
-import { ChildSweep } from '../../../src/services/requests/jobs/child-sweep.ts';
+import { ChildSweep } from '../../../src/services/job-watch/child-sweep.ts';
 
 /** Sweeps a store in which no job is pending, unless the search for jobs answers `unknown`. */
 async function sweep(children: ChildIndex, purge, found: [] | 'unknown' = []) {
@@ -17,7 +17,6 @@ async function sweep(children: ChildIndex, purge, found: [] | 'unknown' = []) {
     copies: { counts: empty, held: empty },
     entries: { counts: empty },
     kept: { outcomes: empty, purge },
-    journal: { tell: (_, { stack }) => expect.fail(stack) },
   }).run();
 }
 

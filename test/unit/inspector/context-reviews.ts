@@ -30,6 +30,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   member: { shown: ['isInDoubt', 'isRemoving'] },
   scan: { shown: ['room', 'round', 'later'] },
   lane: { shown: ['member', 'retries', 'backOffMs', 'backOffLimitMs', 'attempts', 'failures'] },
+  'job-watch': { shown: [] },
   rails: { shown: ['failures'] },
   registry: { shown: ['rows', 'started', 'failures'] },
   membership: { shown: ['key', 'asks', 'handled', 'generation', 'joinCursor', 'failures'] },

@@ -1,25 +1,23 @@
 /**
  * Makes a waiting job pending again once its child has an outcome. Such a job is stored as a parked post whose note has
  * `waitsFor`. All of this class's state is read from the store, so a new daemon wakes the jobs that an earlier one has missed.
- *
- *   W1  an outcome that the writer sees wakes the job at once, also if it came before the job was set aside
- *   W2  each survey finds what no post announces: a child that is gone, or a job above that has ended
- *   W3  if a run was suspended although its child had ended, only the next survey wakes the job, so it cannot run in a tight loop
+ * The machine `job-watch` decides when.
  */
-import { messageOf, Plane3Error } from '../../../domain/errors/catalogue.ts';
-import { type Member, memberKey, memberOf } from '../../../domain/names.ts';
-import type { PostState } from '../../../domain/wire/ops/jobs.ts';
-import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
-import { type Child, hasOutcome } from '../../children/child-index.ts';
-import { answered, Silence } from '../../silence.ts';
-import { InOrder } from '../in-order.ts';
-import type { RequestPorts } from '../operation.ts';
-import { awaitWriter } from '../short-waits.ts';
-import { childStates } from './child-states.ts';
-import { areOrphans, type JobRef } from './orphans.ts';
-import { unparkPost } from './parking.ts';
-import { noteCancelled } from './post-states.ts';
-import { noteUnread } from './unread-answers.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Member, memberKey, memberOf } from '../../domain/names.ts';
+import type { PostState } from '../../domain/wire/ops/jobs.ts';
+import { NAMED_MAX } from '../../domain/wire/ops/limits.ts';
+import type { JobNews } from '../../machines/daemon/job-watch.machine.ts';
+import { type Child, hasOutcome } from '../children/child-index.ts';
+import { InOrder } from '../requests/in-order.ts';
+import { childStates } from '../requests/jobs/child-states.ts';
+import { areOrphans, type JobRef } from '../requests/jobs/orphans.ts';
+import { unparkPost } from '../requests/jobs/parking.ts';
+import { noteCancelled } from '../requests/jobs/post-states.ts';
+import { noteUnread } from '../requests/jobs/unread-answers.ts';
+import type { RequestPorts } from '../requests/operation.ts';
+import { awaitWriter } from '../requests/short-waits.ts';
+import { answered, Silence } from '../silence.ts';
 
 interface WaitingJob extends JobRef {
   readonly childId: string;
@@ -40,52 +38,55 @@ const hasEnded = (child: Child, state: PostState['state']): boolean =>
   hasOutcome(child) || state === 'gone' || state === 'parked' || (state === 'absent' && child.wasClosed === true);
 
 export class Wakes {
-  readonly #ports: () => RequestPorts;
+  readonly #ports: RequestPorts;
+  readonly #tell: (news: JobNews) => void;
   readonly #shelves = new Map<string, Shelf>();
   readonly #reads = new InOrder();
-  #isSurveying = false;
 
-  constructor(ports: () => RequestPorts) {
+  constructor(ports: RequestPorts, tell: (news: JobNews) => void) {
     this.#ports = ports;
+    this.#tell = tell;
   }
 
-  /** Called when a job of the member was set aside. */
-  noteWaiting(member: Member): void {
+  /** Reads the jobs that the member has set aside since the last read, with the outcomes of their children. */
+  readWaiting(key: string): void {
     const work = async (): Promise<void> => {
-      const jobs = await this.#readNew(member);
+      const jobs = await this.#readNew(memberOf(key));
       await this.#readOutcomes(jobs);
-      for (const job of jobs) this.#wakeAtNews(job);
+      for (const job of jobs) this.#tellIfEnded(job);
     };
     void this.#orLater(work());
   }
 
-  /** Called when the writer has seen a post that ends this child. */
-  noteNews(member: Member, childId: string): void {
-    const job = this.#shelves.get(memberKey(member))?.jobs.get(childId);
+  /** Notes that this child has ended, and tells the machine if a job waits for it. */
+  noteNews(member: Member, id: string): void {
+    const key = memberKey(member);
+    if (this.#shelves.get(key)?.jobs.has(id)) this.#tell({ type: 'child.ended', member: key, id });
+  }
+
+  wake(key: string, childId: string): void {
+    const job = this.#shelves.get(key)?.jobs.get(childId);
     if (job !== undefined) void this.#orLater(this.#end(job, 'wake'));
   }
 
-  /** Checks all waiting jobs, unless that is under way. @param keys The members that have such jobs in the store. */
-  async survey(keys: Iterable<string>): Promise<void> {
-    if (this.#isSurveying) return;
-    this.#isSurveying = true;
+  /** Checks all waiting jobs. @param keys The members that have such jobs in the store. */
+  async checkAll(keys: Iterable<string>): Promise<void> {
     for (const key of keys) await this.#orLater(this.#readNew(memberOf(key)));
     for (const [key, { jobs }] of this.#shelves) {
       for (const left = [...jobs.values()]; left.length > 0;)
         await this.#orLater(this.#check(memberOf(key), left.splice(0, NAMED_MAX)));
     }
-    this.#isSurveying = false;
   }
 
   /** Never rejects. If the broker is silent or refuses, as at the store's limit, the next survey does the work. */
   #orLater(work: Promise<unknown>): Promise<unknown> {
     return work.catch((error: unknown) => {
       if (error instanceof Silence || error instanceof Plane3Error) return;
-      this.#ports().journal.tell('daemon.fault', { effect: 'wakeJobs', stack: messageOf(error) });
+      this.#ports.journal.tell('daemon.fault', { effect: 'wakeJobs', stack: messageOf(error) });
     });
   }
 
-  /** Reads the jobs that the member has set aside since the last read, and wakes those whose child is known to have ended. */
+  /** Reads the jobs that the member has set aside since the last read, and tells of those whose child is known to have ended. */
   #readNew(member: Member): Promise<WaitingJob[]> {
     const shelf: Shelf = this.#shelves.get(memberKey(member)) ?? { jobs: new Map(), readTo: 0 };
     this.#shelves.set(memberKey(member), shelf);
@@ -93,7 +94,7 @@ export class Wakes {
       const read: WaitingJob[] = [];
       for (let more = true; more;) {
         const range = { after: shelf.readTo, limit: NAMED_MAX };
-        const page = await this.#ports().pending.loader.page({ member, state: 'parked' }, range);
+        const page = await this.#ports.pending.loader.page({ member, state: 'parked' }, range);
         for (const { at, channel, seq, id, parent, note } of page.items) {
           const childId = note?.waitsFor?.id;
           if (childId === undefined) continue;
@@ -101,7 +102,7 @@ export class Wakes {
           const job = { member, channel, seq, id, childId, hasParent: parent !== undefined, keys: keys.add(at) };
           shelf.jobs.set(childId, job);
           read.push(job);
-          this.#wakeAtNews(job);
+          this.#tellIfEnded(job);
         }
         [shelf.readTo, more] = [page.upTo, page.more];
       }
@@ -109,14 +110,14 @@ export class Wakes {
     });
   }
 
-  #wakeAtNews(job: WaitingJob): void {
-    const child = this.#ports().children.child(job.member, job.childId);
-    if (child && (child.hasNews ?? hasOutcome(child))) void this.#orLater(this.#end(job, 'wake'));
+  #tellIfEnded(job: WaitingJob): void {
+    const child = this.#ports.children.child(job.member, job.childId);
+    if (child && (child.hasNews ?? hasOutcome(child))) this.noteNews(job.member, job.childId);
   }
 
   /** Reads the outcomes that an earlier daemon has stored. That takes a request for each job, so no other wake waits for it. */
   async #readOutcomes(jobs: readonly WaitingJob[]): Promise<void> {
-    const { children, outcomes } = this.#ports();
+    const { children, outcomes } = this.#ports;
     for (const { member, childId } of jobs) {
       const parent = children.child(member, childId)?.parent;
       while (parent?.isInherited) await outcomes.list([parent]);
@@ -124,7 +125,7 @@ export class Wakes {
   }
 
   async #check(member: Member, jobs: readonly WaitingJob[]): Promise<void> {
-    const ports = this.#ports();
+    const ports = this.#ports;
     await this.#readOutcomes(jobs);
     const isRouted = await awaitWriter(ports, (waiting) => waiting, answered(await ports.posts.frontier()).seq);
     const children = jobs.map(({ childId }) => ports.children.child(member, childId));
@@ -148,7 +149,7 @@ export class Wakes {
 
   /** Ends the job's wait. A job that has left the store meanwhile, as by a cancel, is only forgotten. */
   #end(job: WaitingJob, how: 'wake' | 'drop'): Promise<void> {
-    const ports = this.#ports();
+    const ports = this.#ports;
     const { member, childId, keys } = job;
     return ports.moving(member.actor, async () => {
       for (const key of keys) {

@@ -1,20 +1,19 @@
 /**
- * Removes the stored rows and outcomes of child jobs once their parent has ended (is neither pending nor parked). Such a sweep
- * runs with each of the reader's periodic checks of the store (`Survey`), and sooner if many child jobs are posted. If the
+ * Removes the stored rows and outcomes of child jobs once their parent has ended (is neither pending nor parked). The machine
+ * `job-watch` starts such a sweep with each of the reader's surveys, and sooner if many child jobs are posted. If the
  * broker does not answer, the work is left to the next sweep.
  *
  * Finding out whether a job has ended may mean reading its post. So a periodic sweep skips a job that an earlier sweep found
  * pending or parked, unless the stored posts of the agent that runs the job have changed since.
  */
 
-import { messageOf } from '../../../domain/errors/catalogue.ts';
-import { type Member, memberKey } from '../../../domain/names.ts';
-import type { ParentJob } from '../../children/child-index.ts';
-import { withdrawOutcomes } from '../../children/withdraw-outcomes.ts';
-import type { StampOf } from '../../reader/recovery/survey.ts';
-import { orSilent } from '../../silence.ts';
-import type { JobPorts } from '../period-parts.ts';
-import { ownStandings } from './orphans.ts';
+import { type Member, memberKey } from '../../domain/names.ts';
+import type { ParentJob } from '../children/child-index.ts';
+import { withdrawOutcomes } from '../children/withdraw-outcomes.ts';
+import type { StampOf } from '../reader/recovery/survey.ts';
+import { ownStandings } from '../requests/jobs/orphans.ts';
+import type { JobPorts } from '../requests/period-parts.ts';
+import { orSilent } from '../silence.ts';
 
 /** How many of an agent's jobs a sweep looks up at once. During that lookup, the agent cannot park or retry a post. */
 const PAGE = 128;
@@ -23,7 +22,6 @@ const PAGE = 128;
  * with those that have gone unchecked for longest.
  */
 const OPEN_PER_SWEEP = 512;
-const CHILDREN_PER_SWEEP = 1_000;
 
 export class ChildSweep {
   readonly #ports: JobPorts;
@@ -35,32 +33,14 @@ export class ChildSweep {
    */
   readonly #openAt = new WeakMap<ParentJob, string | undefined>();
   #sweeps = 0;
-  #admitted = 0;
-  #running: Promise<void> | undefined;
 
   constructor(ports: JobPorts) {
     this.#ports = ports;
   }
 
-  noteAdmitted(): void {
-    if (++this.#admitted >= CHILDREN_PER_SWEEP) void this.run();
-  }
-
-  /** Starts a sweep, unless one is running. It never rejects. */
-  run(stampOf?: StampOf): Promise<void> {
-    this.#running ??= this.#sweep(stampOf)
-      .catch((error: unknown) =>
-        this.#ports.journal.tell('daemon.fault', { effect: 'sweepChildren', stack: messageOf(error) }),
-      )
-      .finally(() => {
-        this.#running = undefined;
-      });
-    return this.#running;
-  }
-
-  async #sweep(stampOf: StampOf | undefined): Promise<void> {
+  /** @param stampOf Without it, no job is skipped for its stamp. */
+  async run(stampOf?: StampOf): Promise<void> {
     this.#sweeps++;
-    this.#admitted = 0;
     const seenAt = (parent: ParentJob): number => this.#seenOpen.get(parent) ?? 0;
     for (const all of this.#ports.children.parents) {
       const { member } = all[0] as ParentJob;
