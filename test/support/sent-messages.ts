@@ -3,7 +3,10 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 
-/** By `ping`, `pull`, `ack`, `row`, `other`, or the name of an operation of the daemon. */
+/**
+ * By `ping`, `pull`, `ack`, `row`, `other`, or the name of an operation of the daemon. A pull that has the broker look into
+ * the stream also counts as a `look`.
+ */
 export type Sent = Record<string, number>;
 
 export interface CountedWay {
@@ -20,6 +23,7 @@ export interface CountedWay {
 /** A request to the daemon is counted by the line of its body, which names the operation. */
 function kindOf(line: string): string | undefined {
   if (line === 'PING') return 'ping';
+  if (line.includes('"no_wait":true,"expires"')) return 'look';
   const subject = /^H?PUB (\S+)/.exec(line)?.[1];
   if (subject === undefined) return /^\{"op":"(\w+)"/.exec(line)?.[1];
   if (subject.includes('.ctl.delivery.')) return undefined;

@@ -13,7 +13,7 @@ const FOR_EVER = Number.POSITIVE_INFINITY;
 /**
  * `waitMs`: how long the pull waits at the broker; with 0 it returns at once, so that the loop learns whether there is a copy.
  * `isThorough`: the broker has to look into the stream, and not only at its count of copies. That is needed if the read
- * may end after this pull.
+ * may end after this pull. It takes 25 ms, so a batch that already has a post does without it.
  */
 export type PullStep = { readonly kind: 'pull'; readonly waitMs: number; readonly isThorough?: true };
 
@@ -50,13 +50,15 @@ export interface Round {
   readonly mayPull: boolean;
   /** How much longer the caller waits for a post; negative once that time has passed. */
   readonly leftMs: number;
+  /** Whether the caller only adds to a batch that has a post already. */
+  readonly isFillingBatch: boolean;
 }
 
-export function nextStep(supply: Supply, { last, mayTake, mayPull, leftMs }: Round): Step {
+export function nextStep(supply: Supply, { last, mayTake, mayPull, leftMs, isFillingBatch }: Round): Step {
   if (last === undefined && mayTake) return { kind: 'take' };
   if (last === 'take' && leftMs <= 0 && isDrained(supply, -leftMs)) return { kind: 'end' };
   if (last !== 'ask' && last !== 'pull' && mustAsk(supply, leftMs)) return { kind: 'ask' };
-  const pull = last !== 'pull' && mayPull ? nextPull(supply, leftMs) : undefined;
+  const pull = last !== 'pull' && mayPull ? nextPull(supply, leftMs, isFillingBatch) : undefined;
   return pull ?? sleep(supply, leftMs);
 }
 
@@ -70,7 +72,11 @@ const mustAsk = ({ puller, demand }: Supply, leftMs: number): boolean =>
   leftMs <= 0 && puller?.isEmpty === true && demand?.isAsking === false && demand.noneSince === undefined;
 
 /** Undefined if no pull is to be sent now. A pull waits at the broker only if that is known, or likely, to have no copy. */
-export function nextPull({ puller, demand, live }: Supply, leftMs: number): PullStep | undefined {
+export function nextPull(
+  { puller, demand, live }: Supply,
+  leftMs: number,
+  isFillingBatch = false,
+): PullStep | undefined {
   if (puller === undefined || puller.isPulling) return undefined;
   // Before a read ends, it waits for the daemon to say that no copy is coming, and then checks with one last pull.
   const isEnding = leftMs <= 0 && puller.isEmpty;
@@ -80,7 +86,7 @@ export function nextPull({ puller, demand, live }: Supply, leftMs: number): Pull
   const waitMs = leftMs > 0 ? Math.ceil(Math.min(leftMs, LONGEST_WAIT_MS)) : LOOK_MS;
   if (mayWait) return { kind: 'pull', waitMs };
   const mayEnd = leftMs !== FOR_EVER && demand?.noneSince !== undefined;
-  return { kind: 'pull', waitMs: 0, ...(mayEnd && { isThorough: true }) };
+  return { kind: 'pull', waitMs: 0, ...(mayEnd && !isFillingBatch && { isThorough: true }) };
 }
 
 function sleep({ puller, live }: Supply, leftMs: number): Step {

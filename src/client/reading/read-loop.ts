@@ -70,20 +70,21 @@ export class ReadLoop {
   /**
    * Returns the next post. Returns undefined if the read is over, or if no post came within `idleMs` and none is pending.
    * @param wanted The most posts that the caller will still take.
+   * @param isFillingBatch Whether the caller only adds to a batch that has a post already.
    */
-  async next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
+  async next(wanted: number, idleMs: number, isFillingBatch = false): Promise<Surfaced | undefined> {
     const { demand } = this.#setting;
     demand?.want(wanted);
     this.#isAsked = true;
     try {
-      return await this.#next(wanted, idleMs);
+      return await this.#next(wanted, idleMs, isFillingBatch);
     } finally {
       this.#isAsked = false;
       demand?.rest();
     }
   }
 
-  async #next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
+  async #next(wanted: number, idleMs: number, isFillingBatch: boolean): Promise<Surfaced | undefined> {
     const { demand, isOver } = this.#setting;
     // Let timers and I/O run between live posts, even if the caller itself never yields to the event loop.
     if (this.#current?.durable === false) await nextTurn();
@@ -91,7 +92,7 @@ export class ReadLoop {
     const since = performance.now();
     let last: Step['kind'] | undefined;
     while (last !== undefined || !isOver()) {
-      const step = this.#nextStep(last, since + idleMs - performance.now());
+      const step = this.#nextStep(last, since + idleMs - performance.now(), isFillingBatch);
       if (step.kind === 'end') break;
       if (step.kind === 'ask') demand?.send('pull.empty');
       if (step.kind === 'pull') this.#pull(wanted, step);
@@ -104,13 +105,13 @@ export class ReadLoop {
   }
 
   /** @throws Plane3Error if the machine `reading` says that the read has failed. */
-  #nextStep(last: Step['kind'] | undefined, leftMs: number): Step {
+  #nextStep(last: Step['kind'] | undefined, leftMs: number, isFillingBatch: boolean): Step {
     const { reading, puller, consumer } = this.#setting;
     if (last === undefined && puller?.isStale === true) this.#send('copies.stale');
     const state = reading.getSnapshot();
     if (consumer !== undefined && state.hasTag('failed')) throw failureOf(consumer, state.context.why);
     const mayTake = consumer === undefined || state.hasTag('surfacing');
-    return nextStep(this.#setting, { last, mayTake, mayPull: state.hasTag('pulling'), leftMs });
+    return nextStep(this.#setting, { last, mayTake, mayPull: state.hasTag('pulling'), leftMs, isFillingBatch });
   }
 
   /**

@@ -77,6 +77,12 @@ describe.each(Object.entries(BROKERS))('a stored post that the broker does not c
     expect((await readAll(await miscounted(), { idleMs: 0 })).map(textOf)).toEqual(['stored']);
   });
 
+  it('is returned by a take that does not wait', async () => {
+    const batch = await (await miscounted()).take();
+    expect(batch.posts.map(textOf)).toEqual(['stored']);
+    await batch.confirm();
+  });
+
   it('reaches a reader that follows', async () => {
     const reading = (await miscounted()).read({ follow: true, limit: 1, signal: AbortSignal.timeout(30_000) });
     const { value } = await reading.next();

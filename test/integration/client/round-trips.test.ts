@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../../src/client/client.ts';
 import { keptCreds } from '../../../src/embedding/own-agent.ts';
-import { untilHandedOff } from '../../support/agents.ts';
+import { readAll, untilHandedOff } from '../../support/agents.ts';
 import { upTo } from '../../support/flood.ts';
 import { offices } from '../../support/office.ts';
 import { countedWayTo } from '../../support/sent-messages.ts';
@@ -90,6 +90,27 @@ it('a reader that has taken only a few posts pulls nothing beside a confirmation
     break;
   }
   expect(await pending()).toEqual([[1, false]]);
+});
+
+it.each([
+  ['take()', async (agent) => (await agent.take()).posts],
+  ['a take() that may wait', async (agent) => (await agent.take({ limit: 10, waitMs: 60_000 })).posts],
+  ['the open read of MCP’s inbox', (agent) => agent.openRead().take()],
+])('%s that finds a post does not have the broker look into the stream', async (_, take) => {
+  const { clerk, way } = await clerkWith(plain(1));
+  way.reset();
+  expect(await take(clerk)).toHaveLength(1);
+  expect(way.sent()).not.toHaveProperty('look');
+  // One pull brings the post. Up to two find nothing: one before the daemon says that no copy is coming, and one after.
+  expect(way.sent().pull).toBeLessThanOrEqual(3);
+});
+
+it('a take() that finds nothing, and a read() that ends, have the broker look into the stream', async () => {
+  const { clerk, way } = await clerkWith(plain(1));
+  way.reset();
+  expect([(await readAll(clerk, { idleMs: 0 })).length, way.sent().look]).toEqual([1, 1]);
+  way.reset();
+  expect([(await clerk.take()).posts, way.sent().look]).toEqual([[], 1]);
 });
 
 const chatter = (count: number) => upTo(count).map(() => ({ mentions: ['somebody'] }));

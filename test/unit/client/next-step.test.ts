@@ -43,6 +43,7 @@ it.each([
   ['the daemon has promised a copy, and is asked again', { emptyAt: 1, isAsking: true, isComing: true }, pull(50)],
   ['the daemon has said none after the last pull', { emptyAt: 1, noneSince: 2 }, { ...pull(0), isThorough: true }],
   ['a post was read after the daemon said none', { noneSince: 2 }, { ...pull(0), isThorough: true }],
+  ['a batch has a post, and the daemon has said none', { noneSince: 2, isFillingBatch: true }, pull(0)],
   ['a follower’s pull cannot end its read', { noneSince: 2, leftMs: FOR_EVER }, pull(0)],
   ['a pull has found nothing after the daemon said none', { emptyAt: 2, noneSince: 1 }, END],
   ['all is drained, but the caller still waits', { emptyAt: 2, noneSince: 1, leftMs: 1 }, pull(1)],
