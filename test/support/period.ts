@@ -43,6 +43,8 @@ export function bench(
     window?: number;
     batchSize?: number;
     batchBytes?: number;
+    /** With 1, as on a cluster, a step hands off all of a member's few entries at once. */
+    maxSerialWrites?: number;
     quota?: number;
     scanFrom?: number;
     numbers?: Partial<Numbers>;
@@ -90,6 +92,7 @@ export function bench(
           tally,
           faults,
           batchBytes: of.batchBytes,
+          maxSerialWrites: of.maxSerialWrites,
           ...(of.pace === undefined ? {} : { pace: of.pace }),
         }),
         setting: {

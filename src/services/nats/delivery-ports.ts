@@ -11,6 +11,7 @@ import { GatedBroker } from './connection/gated-broker.ts';
 import { natsRails } from './rails/rails.ts';
 import { natsRowWatch } from './rows/row-watch.ts';
 import { natsRows } from './rows/stored-rows.ts';
+import { MAX_SERIAL_WRITES } from './streams/batch.ts';
 import { natsCopies } from './streams/copies.ts';
 import { natsEntries } from './streams/entries.ts';
 import { natsKept } from './streams/kept.ts';
@@ -45,6 +46,8 @@ export function natsDeliveryPorts(of: {
     rails: natsRails({ broker, space, journal, tally, epoch }),
     maxPayload: () => broker.maxPayload,
     batchBytes: () => bytesAtOnce(connection, 'out'),
+    // A cluster prepares an atomic batch in memory, so there it costs no more syncs than one message.
+    maxSerialWrites: () => (connection.info?.cluster === undefined ? MAX_SERIAL_WRITES : 1),
     receivedBytes: () => connection.stats().inBytes,
   };
 }

@@ -8,7 +8,7 @@ import type { Clock, Entries, EntryToStore, HeldEntry, Journal } from '../ports.
 import type { Stored } from '../reader/members/members.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from './owed.ts';
-import { batchesOf, storeEntries, type ToStore } from './store-entries.ts';
+import { batchesOf, splitIfFew, storeEntries, type ToStore } from './store-entries.ts';
 import type { StoredBefore } from './stored-before.ts';
 
 interface Keyed {
@@ -66,6 +66,7 @@ export interface EntryWriterPorts {
   readonly tally: Tally;
   readonly batchSize: number;
   batchBytes(): number;
+  maxSerialWrites(): number;
 }
 
 export class EntryWriter {
@@ -101,10 +102,12 @@ export class EntryWriter {
   }
 
   /**
-   * Stores the entries in atomic batches. A duplicate id, or any other problem with one entry, rejects the whole batch.
+   * Stores the entries in atomic batches, or one after the other if they are few. A duplicate id, or any other problem
+   * with one entry, rejects its whole batch, and nothing after it is sent.
    */
   async storeAll(entries: readonly EntryToStore[], kept: readonly KeptToStore[] = []) {
-    for (const batch of batchesOf(entries, this.#ports.batchSize, kept, this.#ports.batchBytes())) {
+    const batches = batchesOf(entries, this.#ports.batchSize, kept, this.#ports.batchBytes());
+    for (const batch of batches.flatMap((whole) => splitIfFew(whole, this.#ports.maxSerialWrites()))) {
       const part = batch.filter((each) => 'key' in each);
       this.#storing.begin(part);
       const endBefore = this.#end;

@@ -56,6 +56,17 @@ export function* batchesOf(
 }
 
 /**
+ * Splits a batch of at most `most` messages into single writes, which need fewer syncs. Each message must have an id, so
+ * that it is safe to store all again after a failure. Entries for different members stay together, because the store
+ * sends those in parallel.
+ */
+export function splitIfFew(batch: ToStore[], most: number): ToStore[][] {
+  if (batch.length > most || !batch.every((each) => 'id' in each && each.id !== undefined)) return [batch];
+  const members = new Set(batch.flatMap((each) => ('key' in each ? each.key : [])));
+  return members.size === batch.length ? [batch] : batch.map((each) => [each]);
+}
+
+/**
  * Stores entries of which some may exist already, in their order, and answers as `Entries.storeEach` does. One known
  * entry refuses a whole batch, so a run that is refused is halved.
  */

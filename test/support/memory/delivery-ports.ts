@@ -2,6 +2,7 @@
 
 import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
 import type { Gate } from '../../../src/services/fence.ts';
+import { MAX_SERIAL_WRITES } from '../../../src/services/nats/streams/batch.ts';
 import type { DeliveryPorts, Journal } from '../../../src/services/ports.ts';
 import type { Tally } from '../../../src/services/tally.ts';
 import type { MemoryBroker } from './broker.ts';
@@ -25,6 +26,7 @@ export function memoryDeliveryPorts(of: {
   faults?: Faults;
   pace?: Pace;
   batchBytes?: number;
+  maxSerialWrites?: number;
 }): DeliveryPorts {
   const { broker, incarnation, journal, tally } = of;
   const wire = new Wire(of);
@@ -38,6 +40,7 @@ export function memoryDeliveryPorts(of: {
     rowWatch: memoryRowWatch(wire),
     rails: memoryRails({ wire, journal, tally }),
     batchBytes: () => of.batchBytes ?? BATCH_BYTES,
+    maxSerialWrites: () => of.maxSerialWrites ?? MAX_SERIAL_WRITES,
     maxPayload: () => broker.maxPayload,
     receivedBytes: () => 0,
   };

@@ -222,7 +222,7 @@ it('entries behind a pending post are removed one by one, and no purge goes past
 });
 
 it('an entry that is confirmed before its mark is stored does not wait', async () => {
-  const { serving, store, lane, confirm, remove, entries } = await deep({ posts: 0 });
+  const { serving, store, lane, confirm, remove, entries } = await deep({ posts: 0, maxSerialWrites: 1 });
   await store([1, 2]).then(() => lane());
   await serving.handOff.authorize();
   await serving.handOff.storeCopies();

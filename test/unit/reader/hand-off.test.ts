@@ -55,7 +55,7 @@ it('a step hands off at most one batch, and the next step the rest', async () =>
 });
 
 it('a member with a backlog gets at most one batch in a step, and then queues behind the others', async () => {
-  const { store, step, counts, copies } = await upToDate({ batchSize: 4 });
+  const { store, step, counts, copies } = await upToDate({ batchSize: 4, maxSerialWrites: 1 });
   await store(range(2, 11));
   await store(12, { to: [bob, cyd] });
   const after = [];

@@ -13,7 +13,7 @@ it.each([1, 10, 200])(
     await step();
     await store(had + 2);
     await store(had + 3);
-    await step();
+    await step().then(step);
     expect([searched(), copies()]).toEqual([0, range(1, had + 3)]);
   },
 );

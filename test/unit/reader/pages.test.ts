@@ -189,7 +189,7 @@ it.each(['after', 'while'])(
 );
 
 it('no page is read while the pages that wait for a step fill the memory', async () => {
-  const earlier = await startReader({ most: { bytes: 100 } });
+  const earlier = await startReader({ most: { bytes: 100 }, maxSerialWrites: 1 });
   await earlier.store([1, 2], { to: [ann, bob] });
   const { recover, state, step, copies } = await earlier.start();
   await recover(ann);

@@ -22,7 +22,7 @@ it('no entry is lost in a crash after the broker answered two concurrent writes 
 });
 
 it('after a crash before the mark, only the entry without a copy is handed off again, not one confirmed during recovery', async () => {
-  const { serving, store, lane, confirm, start, faults, handed } = await startReader();
+  const { serving, store, lane, confirm, start, faults, handed } = await startReader({ maxSerialWrites: 1 });
   await store([1, 2, 3]);
   await lane();
   await serving.handOff.authorize();

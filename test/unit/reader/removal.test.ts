@@ -9,7 +9,7 @@ import { ann, bob, handedOff, range, startReader, turn } from '../../support/rea
 
 /** Ann was handed so many copies. Bob's entries lie below hers. */
 async function among({ copies, bobs = 0 }: { copies: number; bobs?: number }) {
-  const reader = await startReader();
+  const reader = await startReader({ maxSerialWrites: 1 });
   await reader.store(range(1, bobs), { to: [bob] });
   await reader.store(range(1, copies));
   await reader.lane();

@@ -4,7 +4,7 @@
  *
  * A batch is stored completely or not at all. One duplicate id is enough to refuse all of it. The broker answers only
  * the first message (refused if too many batches are open) and the last. Sizes are checked before sending, because a
- * batch that stops half way stays open until it times out. The broker syncs a batch once.
+ * batch that stops half way stays open until it times out.
  */
 import { type Msg, type MsgHdrs, type NatsConnection, nuid } from '@nats-io/nats-core';
 import { z } from 'zod';
@@ -26,8 +26,10 @@ import { asHeaders } from '../internals/raw-headers.ts';
 
 /** The broker's limit for messages in one batch. */
 export const BATCH_MAX = 1000;
-/** Up to so many messages are cheaper one by one, at a sync each: an atomic batch costs a strict broker about seven. */
+/** Up to so many messages are cheaper one by one, at a sync each: an atomic batch costs a single server 6 to 12. */
 export const FEW_MESSAGES = 7;
+/** The same limit for messages that must keep their order. It is lower, because each waits for the answer to the one before. */
+export const MAX_SERIAL_WRITES = 4;
 /** Broker error: the batch is incomplete, because one of its messages was refused on its own. */
 const INCOMPLETE = 10176;
 /** Broker error: the message exceeds a size limit. */
