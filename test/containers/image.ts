@@ -77,6 +77,8 @@ export async function buildImage() {
   const clone = await awkwardClone();
   await buildah(
     ...['bud', '--isolation', 'chroot', '--format', 'docker', '--pull-never', '--unsetenv', 'GOGC'],
+    // The makers' site is not asked, so the build falls back on Debian's nats-server.
+    ...['--add-host', 'github.com:127.0.0.1'],
     ...['--build-arg', `BASE=${BASE}`, '--file', 'deploy/Dockerfile', '--tag', IMAGE, clone],
   );
   await buildah('rmi', '--prune');

@@ -5,7 +5,7 @@ export const brokerErrors = defineErrors({
   'broker.no-binary': {
     kind: 'fatal',
     template: 'cannot find or download nats-server {need} or newer; tried: {tried}',
-    help: 'Nothing was started. Install nats-server and set COTAL_NATS_SERVER to its path. That also lets you run an older version, which may lose acknowledged posts in a power cut.',
+    help: 'Nothing was started. Install nats-server and set COTAL_NATS_SERVER to its path.',
   },
   'broker.binary-unusable': {
     kind: 'refuse',

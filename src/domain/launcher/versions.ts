@@ -7,8 +7,11 @@ import { Plane3Error } from '../errors/catalogue.ts';
  */
 export const NATS_SERVER_NEED = '2.15.1';
 
+/** Oldest nats-server on which a read pattern that ends in `*` does not leak (`auth/leaky-patterns.ts`). */
+export const NATS_SERVER_LEAK_FIXED = '2.15.4';
+
 /** The release that plane3 downloads from the makers of nats-server. */
-export const NATS_SERVER_RELEASE = '2.15.3';
+export const NATS_SERVER_RELEASE = '2.15.4';
 
 const numbersOf = (version: string): number[] => version.split('.').map(Number);
 

@@ -1,10 +1,11 @@
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NATS_SERVER_RELEASE as RELEASE } from '../../../src/domain/launcher/versions.ts';
 import { findNatsServer, type SearchOptions } from '../../../src/services/local/broker/nats-binary.ts';
@@ -132,9 +133,52 @@ describe('the search for a nats-server', () => {
     await expect(search(options)).rejects.toThrow(/2\.14\.3, too old.*SHA256SUMS could not be downloaded: answer 404/);
   });
 
-  it('the nats-server search keeps an earlier download of 2.15.1, although it would download 2.15.3', async () => {
+  it('the nats-server search keeps an earlier download of 2.15.1, although it would download 2.15.4', async () => {
     const path = fakeServer('bin', '2.15.1');
-    expect([RELEASE, await search({})]).toEqual(['2.15.3', { path, version: '2.15.1', source: 'home' }]);
+    expect([RELEASE, await search({})]).toEqual(['2.15.4', { path, version: '2.15.1', source: 'home' }]);
+  });
+
+  it('with a higher need, the nats-server search replaces an earlier download, but takes COTAL_NATS_SERVER', async () => {
+    const older = fakeServer('bin', '2.15.3');
+    const { name, archive, sha } = releaseFiles();
+    const options = {
+      need: '2.15.4',
+      releases: await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive }),
+    };
+    expect(await search(options)).toMatchObject({ version: RELEASE, source: 'release' });
+    expect(await search(options, { COTAL_NATS_SERVER: older })).toMatchObject({ version: '2.15.3', source: 'env' });
+  });
+
+  it('the nats-server search asks the makers first, waits for a slow download, and turns to Debian after silence', async () => {
+    const { name, archive, sha } = releaseFiles();
+    const site = createServer(async ({ url }, answer) => {
+      const [, manner, , file] = url.split('/');
+      if (manner === 'silent') return;
+      if (file === 'SHA256SUMS') return answer.end(`${sha}  ${name}\n`);
+      answer.write(archive.subarray(0, 1));
+      if (manner === 'stalled') return;
+      // Longer than the 10 s of silence.
+      for (let at = 1; at < 25; at++) answer.write(await pause(500, archive.subarray(at, at + 1)));
+      answer.end(archive.subarray(25));
+    });
+    await once(site.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void site.close());
+    // Debian's mirror is not asked.
+    mkdirSync(join(home, 'path'));
+    writeFileSync(join(home, 'path', 'apt-get'), '#!/bin/sh\nexit 100\n', { mode: 0o755 });
+    vi.stubEnv('PATH', `${join(home, 'path')}:${process.env.PATH}`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const [slow, silent, stalled] = await Promise.all(
+      ['slow', 'silent', 'stalled'].map((manner) =>
+        findNatsServer({
+          env: { COTAL_HOME: join(home, manner) },
+          releases: `http://127.0.0.1:${site.address().port}/${manner}`,
+        }).catch(({ message }) => message),
+      ),
+    );
+    expect(slow).toMatchObject({ version: '2.15.4', source: 'release' });
+    expect(silent).toMatch(/release \(SHA256SUMS could not be downloaded: nothing came for 10 s\); debian \(/);
+    expect(stalled).toMatch(/\.tar\.gz could not be downloaded: nothing came for 10 s\); debian \(/);
   });
 
   it.each([

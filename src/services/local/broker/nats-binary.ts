@@ -4,8 +4,8 @@
  *   env      COTAL_NATS_SERVER; if that one cannot be used, the search fails
  *   path     `nats-server` on PATH
  *   home     what an earlier download left in `<COTAL_HOME>/bin`
- *   debian   on Debian, the testing suite of the machine's own mirror, without changing the system
  *   release  the official release for this platform, checked against its SHA256SUMS
+ *   debian   on Debian, the testing suite of the machine's own mirror, without changing the system
  *
  * The first binary that is recent enough wins. If nothing is found, the error lists everything that was tried.
  */
@@ -19,7 +19,7 @@ import { isAtLeast, NATS_SERVER_NEED, readServerVersion } from '../../../domain/
 import { fetchFromDebian } from './nats-debian.ts';
 import { fetchRelease } from './nats-release.ts';
 
-const SOURCES = ['env', 'path', 'home', 'debian', 'release'] as const;
+const SOURCES = ['env', 'path', 'home', 'release', 'debian'] as const;
 export type BinarySource = (typeof SOURCES)[number];
 export interface NatsServer {
   /** Absolute path of the executable. */
@@ -37,6 +37,8 @@ export interface SearchOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** Base URL of the releases: `<releases>/v<version>/<file>`. */
   readonly releases?: string;
+  /** The oldest version to take, if the oldest supported one will not do. It does not apply to COTAL_NATS_SERVER. */
+  readonly need?: string;
 }
 
 const FETCHED = { release: 'nats-server-release', debian: 'nats-server-debian' } as const;
@@ -65,7 +67,7 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
   const env = options.env ?? process.env;
   const progress = options.progress ?? (() => {});
   const bin = join(cotalHome(env), 'bin');
-  const release = options.releases;
+  const { releases: release, need = NATS_SERVER_NEED } = options;
   const finders: Record<BinarySource, () => Source> = {
     env: () => ({ candidates: env.COTAL_NATS_SERVER ? [env.COTAL_NATS_SERVER] : [] }),
     path: () => ({ candidates: onPath(env.PATH ?? '') }),
@@ -83,7 +85,8 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
   /** The binary at this path if it ends the search. Otherwise it is added to `tried`. */
   const consider = async (path: string, source: BinarySource): Promise<NatsServer | undefined> => {
     const { version, reason } = await versionOf(path);
-    if (version !== undefined && isAtLeast(version, NATS_SERVER_NEED)) return { path, version, source };
+    const oldest = source === 'env' ? NATS_SERVER_NEED : need;
+    if (version !== undefined && isAtLeast(version, oldest)) return { path, version, source };
     if (source !== 'env') tried.push(`${source} (${path}: ${version === undefined ? reason : `${version}, too old`})`);
     else if (version === undefined) throw new Plane3Error('broker.binary-unusable', { path, reason });
     else throw new Plane3Error('broker.binary-too-old', { path, version, need: NATS_SERVER_NEED });
@@ -108,7 +111,7 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
       tried.push(`${source} (${messageOf(error)})`);
     }
   }
-  throw new Plane3Error('broker.no-binary', { need: NATS_SERVER_NEED, tried: tried.join('; ') });
+  throw new Plane3Error('broker.no-binary', { need, tried: tried.join('; ') });
 }
 
 /** Asks a binary for its version. `reason` says why there is none. */
