@@ -43,6 +43,7 @@ const PARTS: Part[] = [
 /** What is lost for good with a stream. With any other part, nothing is. */
 const LOST: Readonly<Record<string, string>> = {
   CHAT_main: 'the history of the channels',
+  INBOX_main: 'parked posts, waiting jobs',
   EPT_REQ_main: 'timers that were requested',
   EPT_main: 'all armed timers',
   KV_cotal_channels_main: 'the classes and descriptions of channels',
@@ -321,7 +322,7 @@ it('when cotal up rebuilds the broker’s lost data, no revoked permission comes
   await ran(0, 'agent', 'retire', 'carol');
   expect(await loseFolders('*')).toBeGreaterThan(0);
   expect((await ran(0, 'up', '--detach', '--port', '0')).stderr).toContain(
-    'lost for good with stream INBOX_main: pending posts',
+    'lost for good with stream INBOX_main: parked posts, waiting jobs, and pending posts',
   );
   await expectDelivery([]);
   const creds = readFileSync(credsOf('bob'), 'utf8');
