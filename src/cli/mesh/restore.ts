@@ -1,11 +1,16 @@
 /** `cotal restore`: makes a workspace of a backup. The next `up` loads its streams, into whichever broker it uses. */
-import { unpack } from '../../launcher/backup/workspace.ts';
+import { keptBeside } from '../../launcher/backup/older-backup.ts';
+import { savedAgentCount, unpack } from '../../launcher/backup/workspace.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
+import { plural } from '../shared/table.ts';
 import { withBackup } from './backup-file.ts';
 
 type Options = { readonly keepCredentials?: boolean };
+
+const KEPT_BESIDE =
+  '! Older backups were kept beside this file, and may have what it lacks. To use one, restore it with another --root:';
 
 const RIGHTS_RETURN = [
   '! Rights are those of the backup: agents that were retired or narrowed since have their old rights again.',
@@ -29,15 +34,16 @@ export const define: Define = (command, frame) => {
   command.option('--keep-credentials', 'keep exported credentials valid, even those revoked since the backup').action(
     frame.action(async (call, file: string, { keepCredentials = false }: Options): Promise<ExitCode> => {
       const { root } = call.workspaceToCreate();
-      const { space, startedAt } = await withBackup(call, file, async ({ path, manifest, progress }) => {
+      const { space, startedAt, agents, kept } = await withBackup(call, file, async ({ path, manifest, progress }) => {
         progress('copying the backup into the workspace');
         await unpack(root, path, manifest, keepCredentials);
-        return manifest;
+        return { ...manifest, agents: savedAgentCount(manifest), kept: keptBeside(path) };
       });
       call.out.answer(
-        { root, space, startedAt },
-        `✓ restored space ${space} of ${startedAt} in ${root}\n  Start it there with "cotal up --detach", or on a cluster with "cotal up --detach --server URL,URL,URL --replicas 3".`,
+        { root, space, startedAt, agents, kept },
+        `✓ restored space ${space} of ${startedAt} in ${root}, with ${plural(agents, 'agent')}\n  Start it there with "cotal up --detach", or on a cluster with "cotal up --detach --server URL,URL,URL --replicas 3".`,
       );
+      if (kept.length > 0) call.out.remark([KEPT_BESIDE, ...kept].join('\n  '));
       call.out.remark(RIGHTS_RETURN);
       call.out.remark(keepCredentials ? COPIES_STAY_VALID : EXPORT_AGAIN);
       return 0;

@@ -4,6 +4,8 @@
  */
 import { hash } from 'node:crypto';
 import { statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { namesIn, targetOf } from '../../services/local/workspace/files.ts';
 import { renameSync } from '../../services/local/workspace/workspace-fs.ts';
 import { readLosses } from '../rebuild/losses.ts';
 import { type Manifest, readManifest } from './archive.ts';
@@ -46,4 +48,16 @@ export function keepOlderBackups(path: string, root: string, fresh: Manifest): K
     renameSync(file, kept.path);
     return kept;
   });
+}
+
+/** The older backups that were kept beside this one. None if its folder cannot be listed. */
+export function keptBeside(path: string): string[] {
+  try {
+    const file = targetOf(path);
+    const starts = ['other', 'before-loss', 'unread'].map((reason) => `${basename(file)}.${reason}-`);
+    const names = namesIn(dirname(file)).filter((name) => starts.some((start) => name.startsWith(start)));
+    return names.sort().map((name) => join(dirname(file), name));
+  } catch {
+    return [];
+  }
 }
