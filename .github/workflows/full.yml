@@ -23,6 +23,11 @@ jobs:
         - /usr/libexec/docker/cli-plugins:/usr/libexec/docker/cli-plugins:ro
     steps:
       - uses: actions/checkout@v5
+      # .ci/run builds nats-server for the long tests.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
       # The checkout belongs to the runner's user, and the tests run git as root.
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

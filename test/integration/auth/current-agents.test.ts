@@ -101,8 +101,14 @@ describe('an older copy of the workspace', () => {
     const root = copy();
     await retire(station.ports, { principal: 'local.bob' });
     const claims = await suite.mesh.connect('claims');
-    // As earlier versions did: without asking what the broker has.
-    await changeSpace({ root, space: 'main', change: (keys) => keys, push: (keys) => pushAccounts(claims, keys) });
+    // As earlier versions did: without asking what the broker has. Since 2.15.4, the broker refuses a JWT that is older than its own.
+    const push = (keys) => {
+      const body = JSON.parse(Buffer.from(keys.accountJwt.split('.')[1], 'base64url').toString());
+      return pushAccounts(claims, {
+        accountJwt: signJwt({ ...body, iat: body.iat + 600 }, suite.mesh.operator.operator),
+      });
+    };
+    await changeSpace({ root, space: 'main', change: (keys) => keys, push });
     expect(await getIn(bob)).toEqual([true]);
     expect((await factsOf(station))['revocations.sent']).toMatchObject({ ok: false, value: { missing: 1 } });
 

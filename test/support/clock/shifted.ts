@@ -42,5 +42,5 @@ function refuseStaticBroker() {
   const broker = process.env.COTAL_NATS_SERVER;
   const loaded = execFileSync(broker, ['--version'], { env: { LD_TRACE_LOADED_OBJECTS: '1' }, encoding: 'utf8' });
   if (!loaded.includes('libc.so'))
-    throw new Error(`${broker} is linked statically; name Debian's in COTAL_NATS_SERVER`);
+    throw new Error(`${broker} is linked statically; name Debian's or one from "go install" in COTAL_NATS_SERVER`);
 }
