@@ -111,7 +111,7 @@ export const groups: readonly Group[] = [
     files: [
       // The specification: "The three pieces, and why a trusted reader".
       'integration/{daemon/story,reader/authorization,registry/interval,writer/mentions,auth/permissions}',
-      'integration/{reader/access,nats/kept-rows}',
+      'integration/{reader/access,nats/kept-rows,auth/wider-subscriptions}',
       // The real store: every port that stores or removes entries, a backup, and a store that has gone back.
       'integration/{nats/store-contract,nats/hosted-entries,nats/duplicate-ids,client/rolled-back}',
       'cli/restore-story',

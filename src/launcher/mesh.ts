@@ -17,7 +17,7 @@ import {
   refuseUnfitOptions,
 } from '../domain/launcher/mesh-settings.ts';
 import { isSame, type RecordedIdentity } from '../domain/launcher/process-record.ts';
-import { refuseOldServer } from '../domain/launcher/versions.ts';
+import { NATS_SERVER_LEAK_FIXED, refuseOldServer } from '../domain/launcher/versions.ts';
 import type { StartFact } from '../machines/launcher/launcher.machine.ts';
 import type { Credential } from '../services/credential.ts';
 import { keepCertificateValid } from '../services/keys/bind-certificate.ts';
@@ -58,6 +58,7 @@ import { forCommand } from './cluster/command-connection.ts';
 import { keepCredentials } from './credentials.ts';
 import { describeStopped } from './doctor/store-facts.ts';
 import { checkClock, keysForBroker, limitOnRunning, shareKeys } from './keys.ts';
+import { describeLeaky, isLeakyBroker, leakyByFiles, leakyByGrants } from './leaky-agents.ts';
 import { limitStore } from './limit-store.ts';
 import { prepareStore } from './prepare-store.ts';
 import type { StoreAccess } from './rebuild/store.ts';
@@ -200,7 +201,7 @@ export class Mesh {
     const { root, progress } = this.#options;
     refuseDeniedStore(root);
     progress('looking for nats-server');
-    const binary = this.#binary ?? (await findNatsServer({ progress }));
+    const binary = this.#binary ?? (await this.#findBinary());
     const { host, durability, tls, certificate } = this.settings;
     const files: BrokerTls | undefined = tls ? (certificate ?? (await this.#keepCertificates())) : undefined;
     const log = brokerLog(root, this.#space);
@@ -254,6 +255,17 @@ export class Mesh {
     throw startError(outcome, { host, log });
   }
 
+  /** If a credential file of any space has a pattern that leaks on an older nats-server, that one is too old for this mesh. */
+  async #findBinary(): Promise<NatsServer> {
+    const { root, progress } = this.#options;
+    const leaky = leakyByFiles(root, spacesOf(root));
+    if (leaky.length === 0) return findNatsServer({ progress });
+    return findNatsServer({ progress, need: NATS_SERVER_LEAK_FIXED }).catch((error: unknown) => {
+      if (!(error instanceof Plane3Error && error.is('broker.no-binary'))) throw error;
+      throw new Plane3Error('up.leaky-grants', { ...error.facts, agents: describeLeaky(leaky, this.#space) });
+    });
+  }
+
   /** Undefined if no restore is unfinished. Opening reads the whole backup, so it is done once. */
   #openBackup(): StreamLoader | undefined {
     this.#loader ??= StreamLoader.open({ root: this.#options.root, space: this.#space }, this.#options.progress);
@@ -296,12 +308,26 @@ export class Mesh {
         asked: this.#options.asked.layout,
         openBackup: () => this.#openBackup(),
       });
+      await this.#warnOfLeaks(keys).catch((error) => journal.tell('up.unchecked', { reason: messageOf(error) }));
     }
     saveSettings(root, this.settings);
     const { advertise } = this.#options.asked;
     if (advertise !== undefined) saveAdvertised(root, advertise);
     const hasManager = this.#isEmbedded('manager') || this.settings.managers?.[space];
     if (keys !== undefined) await limitStore({ ...this.#access(keys), hasManager }, journal);
+  }
+
+  /** Other spaces are judged by their credential files, because their stores may not be loaded yet. */
+  async #warnOfLeaks(keys: MeshKeys): Promise<void> {
+    const { root, journal, numbers } = this.#options;
+    const info = await this.#over(await this.#provisioner(), async ({ info }) => info);
+    if (!(await isLeakyBroker(info, numbers.effectTimeoutMs, this.settings.servers))) return;
+    const others = spacesOf(root).filter((space) => space !== this.#space);
+    const agents = describeLeaky(
+      [...(await leakyByGrants(this.#access(keys))), ...leakyByFiles(root, others)],
+      this.#space,
+    );
+    if (agents !== '') journal.tell('up.leaky-grants', { agents, need: NATS_SERVER_LEAK_FIXED });
   }
 
   /** Only a backup and a restore convert a space on the user's servers, and `backup` needs their address. */

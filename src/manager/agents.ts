@@ -71,8 +71,9 @@ export interface IssuedAgent {
  * workspace was interrupted, the call finishes that one. The default `owner` is `local`.
  * @param by The manager that is recorded as having added the agent. Default: the workspace's manager.
  * @throws Plane3Error `rail.bad-args`, which names the invalid field; `agent.exists` if the name is in use;
- *   `agent.own-name` if plane3 reserves it; `direct.taken` if the agent's direct channel is in use; `agent.step`, which
- *   names the step that failed.
+ *   `agent.own-name` if plane3 reserves it; `direct.taken` if the agent's direct channel is in use;
+ *   `agent.leaky-pattern` if a read pattern ends in `*` and nats-server is older than 2.15.4; `agent.step`, which names
+ *   the step that failed.
  */
 export async function addAgent(
   station: Station,
@@ -172,7 +173,7 @@ async function withNewestKey(
  *   call; `rail.bad-args`, which names the invalid field; `manager.no-keys` if the workspace has no
  *   credential of the agent; `agent.unknown` if the agent is not active; `agent.rotating` if a rotation of its key is
  *   unfinished; `agent.replaced` if the workspace's credential was replaced or revoked; `direct.taken`;
- *   `credential.too-large`; `keys.full`; `agent.step`, which names the step that failed.
+ *   `agent.leaky-pattern`; `credential.too-large`; `keys.full`; `agent.step`, which names the step that failed.
  */
 export async function grantAgent(
   station: Omit<Station, 'connection'>,

@@ -8,6 +8,7 @@
 import { randomInt } from 'node:crypto';
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
+import { refuseNewLeak } from '../domain/auth/leaky-patterns.ts';
 import { withDirect } from '../domain/client/direct.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import {
@@ -79,7 +80,7 @@ export const newUid = (): string =>
  * Adds an agent: reserves a uid, writes the head, gate, ledger and ACL rows, creates the delivery consumer, and returns
  * the credential. The credential is signed first, so that nothing is left half-done if it is too large for the broker.
  * @throws Plane3Error for an invalid name or pattern, `agent.own-name`, `credential.too-large`, `agent.exists` if
- *   another agent that is not retired has the name, `agent.step` with the step that failed.
+ *   another agent that is not retired has the name, `agent.leaky-pattern`, `agent.step` with the step that failed.
  */
 export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   const { keys, by } = asked;
@@ -101,6 +102,7 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   const credential = await mint(keys, { profile, name: principal, pair, lifeS: null });
 
   const before = await nameIsFree({ connection: asked.connection, space, principal, mine: member.uid });
+  if (!before.isMine) refuseNewLeak(asked.connection.info, read);
   const own = direct ? new OwnChannel(asked.connection, space, member) : undefined;
   await own?.mustBeFree();
   const api = await jetstreamManager(connection, { checkAPI: false });

@@ -155,7 +155,7 @@ describe('input to the libraries', () => {
     await Promise.all(['one', 'two'].map((text) => poster.post({ channel: 'z', text })));
     await joinDurably(joiner, 'z');
     expect((await poster.post({ channel: 'x', text: 'once', id: 'same' })).duplicate).toBe(true);
-    await grantAgent(mesh.station, { principal: added.principal, read: ['*'] });
+    await grantAgent(mesh.station, { principal: added.principal, read: ['x'] });
     await until(
       () =>
         old.pendingCount().then(

@@ -12,6 +12,12 @@ export const agentErrors = defineErrors({
     template: 'agent {principal} has another grant, which only grantAgent changes: {grant}',
     help: 'Nothing was changed. Call grantAgent first, or leave the grant out to connect the agent as it is.',
   },
+  'agent.leaky-pattern': {
+    kind: 'refuse',
+    template:
+      'on nats-server {version}, a read pattern that ends in * lets an agent hear all deeper channels too: {patterns}',
+    help: 'Nothing was changed. Name each channel instead, or use nats-server 2.15.4 or later. To get it, run "cotal down", delete the earlier download ~/.cotal/bin/nats-server-*, and run "cotal up --detach". If COTAL_NATS_SERVER or PATH has an older one, or "up" gets no newer one, install it from its makers, and set COTAL_NATS_SERVER to its path. With --server, upgrade each server.',
+  },
   'agent.own-name': {
     kind: 'refuse',
     template: 'no agent can be called {principal}: a part of plane3 has this name',

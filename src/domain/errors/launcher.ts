@@ -22,6 +22,12 @@ export const launcherErrors = defineErrors({
     template: 'the broker at {url} is nats-server {version}; at least {need} is required',
     help: 'Nothing was changed. If "cotal up" has started that broker, run "cotal down", unset COTAL_NATS_SERVER, and run "cotal up" again. Otherwise restart each server with a newer nats-server, one at a time.',
   },
+  'up.leaky-grants': {
+    kind: 'refuse',
+    template:
+      'before nats-server {need}, these agents could also hear all deeper channels: {agents}; cannot find or download {need} or newer; tried: {tried}',
+    help: 'Nothing was started. Install nats-server {need} or later on PATH. Or start the mesh with COTAL_NATS_SERVER set to the path of an older one, and name each channel in these grants: "cotal agent grant NAME --read CHANNEL,CHANNEL".',
+  },
   'up.broker-exited': {
     kind: 'fatal',
     template: 'nats-server exited immediately ({cause}): {lines}; log: {log}',

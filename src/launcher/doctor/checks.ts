@@ -4,6 +4,7 @@ export const CHECKS = {
   'agents.added': 'A "cotal agent add" was interrupted.',
   'agents.connections': 'The agents use 80 % or more of the connections that they may have.',
   'agents.known': 'An agent is connected with a credential that the ledger lacks.',
+  'agents.patterns': 'A read pattern ends in `*`, which leaks on nats-server before 2.15.4.',
   'agents.resigned': 'A replaced signing key is still accepted after 24 hours.',
   'agents.retired': 'An agent is half retired, and may still get in.',
   'agents.rotated': 'A "cotal agent rotate" was interrupted.',

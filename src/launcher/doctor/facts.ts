@@ -51,6 +51,7 @@ import { linkFacts } from './link-fact.ts';
 import { commandsOf, startAlone, upPidOf } from './mesh-commands.ts';
 import { OUTCOMES_FACT, outcomesFact, withHolders } from './outcomes-fact.ts';
 import { parkedFact } from './parked-fact.ts';
+import { patternsFacts } from './patterns-fact.ts';
 import { pendingFact, withoutConfirmed } from './pending-fact.ts';
 import { recordFact } from './record-fact.ts';
 import { roomFacts } from './room-fact.ts';
@@ -115,12 +116,10 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
     const canAsk = typeof opened !== 'string' && opened.publicKey !== undefined;
     const dial = (credential: Credential) => connectOnce({ ...reach, name: 'doctor', credential });
     const fileClaims = claimsOnce(options);
+    const access = canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined;
     // These checks grow with the number of agents, so they run beside the others.
-    const ofLosses = lossFacts(
-      options,
-      canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined,
-      fileClaims,
-    );
+    const ofLosses = lossFacts(options, access, fileClaims);
+    const ofPatterns = canAsk && access ? patternsFacts(access, opened.connection.info, settings?.servers) : [];
     const ofKeys = keyFacts(
       canAsk ? { root, space, dial: reach, connection: opened.connection } : undefined,
       fileClaims,
@@ -129,7 +128,7 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
     const ofTimers = canAsk ? timersFacts(space, scheduler, ASK_MS) : [];
     const hasManager = isManaged(options, settings);
     const ofRoom = async (): Promise<Fact[]> => {
-      const room = await roomFacts(options, hasManager, canAsk && keys ? { keys, dial, timeoutMs: ASK_MS } : undefined);
+      const room = await roomFacts(options, hasManager, access);
       const asking = canAsk && { ...opened, space, principal: PRINCIPAL, timeoutMs: ASK_MS };
       return asking ? Promise.all(room.map((each) => withHolders(each, asking))) : room;
     };
@@ -152,7 +151,7 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
         provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
       }),
     );
-    facts.push(...(await ofLosses), ...(await ofTimers));
+    facts.push(...(await ofLosses), ...(await ofTimers), ...(await ofPatterns));
     facts.push(accountsFact(keys), ...(await ofKeys), ...credentialFacts(options, keys), ...linkFacts(options));
     if (settings && keys && address) {
       const observer = {

@@ -34,7 +34,7 @@ const NAMES = PROFILES.filter(isStanding);
 
 beforeAll(async () => {
   mesh = await startMesh();
-  alice = await mesh.addAgent({ name: 'alice', read: ['team.*', 'news.>'], post: ['team.general'] });
+  alice = await mesh.addAgent({ name: 'alice', read: ['*.general', 'news.>'], post: ['team.general'] });
   bob = await mesh.addAgent({ name: 'bob', read: ['>'], post: ['>'] });
   credentials.set('agent', alice.credential);
   for (const name of NAMES) credentials.set(name, await mesh.credsFor(name));
@@ -53,7 +53,7 @@ const profileOf = (name: ProfileName): Profile => {
   const space = mesh.space;
   switch (name) {
     case 'agent':
-      return { profile: 'agent', space, member: alice.member, read: ['team.*', 'news.>'], post: ['team.general'] };
+      return { profile: 'agent', space, member: alice.member, read: ['*.general', 'news.>'], post: ['team.general'] };
     case 'manager':
       return { profile: 'manager', space, principal: 'local.manager' };
     case 'serve':

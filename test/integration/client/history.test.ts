@@ -177,7 +177,7 @@ it('a thread with more posts than a request can name is read whole', async () =>
 });
 
 it('a pattern that covers too many separate channels of the grant is refused', async () => {
-  const agent = await reader('many', [...times(65, (n) => `many.c${n}`), ...times(65, (n) => `few.c${n}`), 'few.*']);
+  const agent = await reader('many', [...times(65, (n) => `many.c${n}`), ...times(65, (n) => `few.c${n}`), 'few.>']);
   const seq = await stage.post('local.ann', 'few.c7');
   await expect(agent.history('many.*')).rejects.toMatchObject({ facts: { code: 'history.too-wide' } });
   expect(seqsOf(await agent.history('few.>'))).toEqual([seq]);

@@ -30,7 +30,7 @@ export const agent: Part = {
     [
       'channels that its read grants cover',
       () => [
-        'cotal.main.chat.*.*.team.*',
+        'cotal.main.chat.*.*.*.general',
         'cotal.main.chat.*.*.team.general',
         'cotal.main.chat.*.*.news.>',
         'cotal.main.chat.local.bob.news.a.b',
