@@ -32,6 +32,7 @@ const daily: readonly CommandEntry[] = [
   },
   { name: 'skip', summary: "take a channel's backlog out of an inbox, unread", load: () => import('./posts/skip.ts') },
   { name: 'ask', summary: 'post a question and print the first reply', load: () => import('./posts/ask.ts') },
+  { name: 'answer', summary: 'show and answer the questions that await you', load: () => import('./posts/answer.ts') },
   { name: 'work', summary: 'run a command for each post of an agent', load: () => import('./posts/work.ts') },
   {
     name: 'mcp',

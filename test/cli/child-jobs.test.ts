@@ -129,7 +129,7 @@ it('one command shows where a request waits', async () => {
   const n = user.name.slice('user'.length);
   const expected = [
     `planner${n} (id "where is it?" of local.user${n}, N s old): running since TIME (N s)`,
-    `├─ quick${n} (id CHILD, N s old): answered`,
+    `├─ quick${n} (id CHILD, N s old): answered "re plan"`,
     `└─ busy${n} (id CHILD, N s old): running since TIME (N s)`,
     `   └─ slow${n} (id CHILD, N s old): queued; no reader is connected; its agent has 3 pending`,
     '',

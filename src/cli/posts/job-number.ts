@@ -28,13 +28,13 @@ const purgeText = (purge: string): string =>
   `  only a direct post can be cancelled; this erases it for every member: ${purge}`;
 
 /** Prints the jobs, and the command that ends each one that is open. */
-export function printWithCancel(call: Call, trees: readonly TreeJob[]): void {
+export async function printWithCancel(call: Call, trees: readonly TreeJob[]): Promise<void> {
   const { out, shared } = call;
   const purges = new Set<string>();
   for (const tree of trees) {
     const canCancel = isOpen(tree) && tree.channel === undefined;
     const cancel = canCancel ? cancelOf(tree, shared) : undefined;
-    printTree(call, { ...tree, ...(cancel && { cancel }) });
+    await printTree(call, { ...tree, ...(cancel && { cancel }) });
     if (canCancel) out.text(cancelText(cancel));
     else if (isOpen(tree)) purges.add(purgeOf(tree, shared));
   }

@@ -22,7 +22,7 @@ import type { Call } from '../shared/frame.ts';
 import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
 import { plural } from '../shared/table.ts';
-import { answerText } from './job-answer.ts';
+import { answerText, quotedAnswers } from './job-answer.ts';
 
 type Daemon = Opened & { space: string };
 
@@ -103,12 +103,12 @@ export function findOnChannels(call: Call, id: string): Promise<TreeJob[]> {
   });
 }
 
-function stateText(job: TreeJob): string {
+function stateText(job: TreeJob, answer?: string): string {
   const { backlog, reason, exitCode, orphan } = job;
   const why = reason && reason !== `exit code ${exitCode}` ? `: ${terminalLine(reason)}` : '';
   const behind = backlog === undefined ? '' : `; its agent has ${backlog} pending`;
   const reader = job.state === 'queued' && job.readers ? '; a reader is connected' : '';
-  return `${jobTextWithNote(job, Date.now())}${why}${reader}${behind}${orphan ? '; an orphan, which is not run again' : ''}`;
+  return `${jobTextWithNote(job, Date.now())}${answer ? ` ${answer}` : ''}${why}${reader}${behind}${orphan ? '; an orphan, which is not run again' : ''}`;
 }
 
 /** So many finished siblings are one line of the text. */
@@ -129,27 +129,34 @@ function foldedText(out: Output, jobs: readonly TreeJob[]): string {
   return `${out.paint('bold', who)} ${out.paint('dim', count)}: ${ends.join(', ')}`;
 }
 
+/** The children that get a line of their own, and the finished ones that share a line. */
+function splitChildren(out: Output, { children }: TreeJob): [shown: TreeJob[], folded: TreeJob[]] {
+  const finished = out.json ? [] : children.filter(isFinished);
+  return finished.length >= FOLDED_FROM ? [children.filter((child) => !isFinished(child)), finished] : [children, []];
+}
+
 /** With `--json`, each job is a line of its own, after that of its parent. */
-export function printTree({ out, shared }: Call, top: TreeJob): void {
+export async function printTree(call: Call, top: TreeJob): Promise<void> {
+  const { out, shared } = call;
+  const linesOf = (job: TreeJob): TreeJob[] => [job, ...splitChildren(out, job)[0].flatMap(linesOf)];
+  const quotes = await quotedAnswers(call, out.json ? [] : linesOf(top));
   // Below a job that has ended, a child that is no longer pending may have been removed as an orphan.
   const confirmed = new Set(bottomUp([top]).filter(isOpen).flatMap(confirmedChildren));
   const print = (job: TreeJob, place: { depth: number; parent?: string }, branch: string, indent: string): void => {
-    const { children, ...fields } = job;
+    const { children, replySeq: _, ...fields } = job;
     const origin = place.depth > 0 ? '' : ` of ${job.from}`;
     const request = place.depth > 0 || job.request === undefined ? '' : `, for the request with ${idText(job.request)}`;
     const details = out.paint('dim', `(${idText(job.id)}${origin}${request}, ${Math.round(job.ageMs / 1_000)} s old)`);
-    const state = confirmed.has(job) ? 'confirmed, no reply yet' : stateText(job);
+    const state = confirmed.has(job) ? 'confirmed, no reply yet' : stateText(job, quotes.get(job));
     out.answer({ ...fields, ...place }, `${branch}${out.paint('bold', nameOf(job.to))} ${details}: ${state}`);
-    const finished = out.json ? [] : children.filter(isFinished);
-    const isFolded = finished.length >= FOLDED_FROM;
-    const shown = isFolded ? children.filter((child) => !isFinished(child)) : children;
+    const [shown, folded] = splitChildren(out, job);
     // A child that a worker has taken is not for a person to answer.
     const isTaken = children.some(({ id, state }) => id === job.waitsFor?.id && ['running', 'waiting'].includes(state));
     const summaries = [
       !isTaken && !job.orphan && answerText(job, shared),
       job.unkept && `! ${unkeptText(job.unkept)}`,
       job.leftOut && `${plural(job.leftOut, 'earlier job')} left out: no longer in the history`,
-      isFolded && foldedText(out, finished),
+      folded.length > 0 && foldedText(out, folded),
     ].filter(Boolean);
     for (const line of summaries) {
       out.text(`${indent}${shown.length > 0 || line !== summaries.at(-1) ? '├─' : '└─'} ${line}`);

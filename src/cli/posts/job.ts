@@ -151,7 +151,7 @@ async function showNumbered(call: Call, id: string, options: Options): Promise<b
   const found = await (isAsked ? findNumbered(call, seq, { others: true }) : findNumbered(call, seq).catch(() => []));
   const trees = found.filter(meantBy(options));
   if (trees[0] === undefined) return false;
-  if (isAsked) printWithCancel(call, trees);
+  if (isAsked) await printWithCancel(call, trees);
   else pointToNumber(call, seq, trees[0].to);
   if (isAsked) pointToMembers(call, trees);
   return isAsked;
@@ -161,11 +161,11 @@ async function showNumbered(call: Call, id: string, options: Options): Promise<b
 async function show(call: Call, id: string, trees: readonly TreeJob[], options: Options): Promise<void> {
   const seq = numberIn(id);
   if (seq === undefined || !isPostNumber(id)) {
-    for (const tree of trees) printTree(call, tree);
+    for (const tree of trees) await printTree(call, tree);
     pointToMembers(call, trees);
     return;
   }
-  printWithCancel(call, trees);
+  await printWithCancel(call, trees);
   const numbered = (await findNumbered(call, seq).catch(() => [])).filter(meantBy(options));
   warnOfNumbered(
     call,

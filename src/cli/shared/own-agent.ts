@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { jobInRun } from '../../connectors/work/job-variable.ts';
 import { checkAgentOption } from './flags.ts';
 
-function ownAgent(env: NodeJS.ProcessEnv): string | undefined {
+export function ownAgent(env: NodeJS.ProcessEnv): string | undefined {
   if (env.COTAL_AS) return env.COTAL_AS;
   const { origin, link } = jobInRun(env) ?? {};
   return origin !== undefined && 'file' in origin ? origin.file : link?.above.at(-1);

@@ -21,6 +21,8 @@ export interface TreeJob
   readonly ageMs: number;
   /** Of a queued job: how many posts its agent has pending. */
   readonly backlog?: number;
+  /** Of an answered job: the sequence of its reply. */
+  readonly replySeq?: number;
   /** Of a child: the id of the job at the top of its tree. */
   readonly request?: string;
   /** How many more children it has asked, which have ended and left the history. */
@@ -111,12 +113,14 @@ function describe(
   const ends = received.filter((post) => isOfRecipient(post.msg) && endsJob(post.msg)).map((post) => post.seq);
   const isCancelled = posts.some((post) => post.from.id === from && markOf(post)?.cancelled === seq);
   const evidence = { record, replies, isCancelled, isCut: false, isAmbiguous: isAmbiguous(seq, uses, ends) };
-  const { reply: _, ...state } = judgeJob(evidence, now);
+  const { reply, ...state } = judgeJob(evidence, now);
+  const replySeq = received.find((post) => post.msg === reply)?.seq;
   const request = linkOf(msg)?.request;
   return {
     ...{ id: msg.id, from, to, seq, ...state, ageMs: Math.max(0, now - msg.ts) },
     ...(state.state === 'queued' && backlog !== undefined && { backlog }),
     ...(state.state === 'parked' && { key, reason, ...(silentChildren && { silentChildren }) }),
+    ...(replySeq !== undefined && { replySeq }),
     ...(orphan && { orphan }),
     ...(unkept && { unkept }),
     ...(recipientOf(msg.channel) === undefined && { channel: msg.channel }),

@@ -20,9 +20,9 @@ it('a client refuses a daemon below its floor, and one without a version', async
     return connecting.then((agent) => agent.close()).catch(({ code }) => code);
   };
   for (const ready of [true, false]) {
-    for (const version of [undefined, '0.9.0', '0.23.0'])
+    for (const version of [undefined, '0.9.0', '0.24.0'])
       expect(await outcomeWith({ ...ROW, ready, version }), version).toBe('client.old-daemon');
-    for (const version of ['0.24.0', '0.100.0', '1.0.0-rc.1', 'unknown'])
+    for (const version of ['0.25.0', '0.100.0', '1.0.0-rc.1', 'unknown'])
       expect(await outcomeWith({ ...ROW, ready, version }), version).toBeUndefined();
   }
   expect(await outcomeWith({ unreadable: true })).toBeUndefined();

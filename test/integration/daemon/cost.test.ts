@@ -153,6 +153,8 @@ const table: Record<string, Row> = {
     args: (_, n) => ({ children: [childOf(n)] }),
     sized: [500, (_, count) => ({ children: times(count, childOf) })],
   },
+  confirmedQuestions: { args: () => ({}) },
+  checkQuestion: { args: (_, n) => ({ from: 'ann', id: childOf(n).id }) },
   silentChildren: { args: ({ parked }) => ({ key: parked.at(-1) }) },
   listParked: { args: () => ({ limit: 5 }), sized: [HISTORY_MAX, (_, limit) => ({ limit })] },
 

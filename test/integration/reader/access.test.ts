@@ -183,6 +183,8 @@ const WITHOUT_CONTENT = {
   checkJobs: ({ job }) => ({ jobs: [job] }),
   checkChildren: ({ job, copy }) => ({ children: [{ ...job, ...copy }] }),
   admitChildren: ({ parent: { channel, seq, id } }) => ({ children: [{ parent: { channel, seq, id }, id: CHILD }] }),
+  confirmedQuestions: none,
+  checkQuestion: () => ({ from: 'sender', id: CHILD }),
   reloadCreds: ({ fingerprint }) => ({ expected: fingerprint }),
   reloadStoreIdentity: () => ({ challenge: 'c'.repeat(16) }),
   principalLiveness: ({ principal }) => ({ principal }),

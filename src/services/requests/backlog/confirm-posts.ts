@@ -20,7 +20,7 @@ import { awaitWriter, onceListed } from '../short-waits.ts';
 type Reply = { from: string; id: string; replyTo?: string | undefined };
 type NamedEntry = Placed & { readonly seq: ChatSeq };
 
-const keyOf = ({ from, id, replyTo }: Reply): string => JSON.stringify([from, id, replyTo]);
+const keyOf = ({ from, id, replyTo = '' }: Reply): string => JSON.stringify([from, id, replyTo]);
 
 export async function confirmReplies(
   ports: PeriodParts,

@@ -6,6 +6,7 @@ import { noKeys } from '../epoch-keys.ts';
 import { admitChildren } from '../jobs/admit-children.ts';
 import { checkJobs } from '../jobs/orphans.ts';
 import { askTwice, findSent, sentStates, takeBack } from '../jobs/post-states.ts';
+import { checkQuestion, confirmedQuestions } from '../jobs/questions.ts';
 import { withFittingNotes } from '../jobs/reported-runs.ts';
 import type { Handlers } from '../operation.ts';
 
@@ -40,5 +41,7 @@ export const jobHandlers: Handlers<typeof jobOps> = {
       return { standings: children.map((child) => standings.get(child) ?? 'unwanted') };
     },
   },
+  confirmedQuestions: { caller: 'member', keys: noKeys, answer: confirmedQuestions },
+  checkQuestion: { caller: 'principal', keys: noKeys, answer: checkQuestion },
   admitChildren: { caller: 'member', keys: noKeys, answer: admitChildren },
 };

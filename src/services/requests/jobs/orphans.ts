@@ -166,6 +166,10 @@ async function walkUp(
   return walks;
 }
 
+/** For each job, whether it and all its ancestors are pending or parked. Nothing is removed. */
+export const standingsOf = async (ports: JobPorts, jobs: readonly JobRef[]): Promise<JobStanding[]> =>
+  (await walkUp(ports, jobs)).map(({ standing }) => standing);
+
 /**
  * For each job, whether it is known to be an orphan, which means that one of its ancestors has ended. Nothing is removed.
  * @param proven As for `checkJobs`.

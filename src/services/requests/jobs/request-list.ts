@@ -17,6 +17,7 @@ import { allAnswered } from '../../silence.ts';
 import { owedTo } from '../backlog/owed-answers.ts';
 import { lifecycleOf, type RequestPorts } from '../operation.ts';
 import { firstThatFit } from '../page-filler.ts';
+import { confirmedQuestions } from './questions.ts';
 import { reportedRun } from './reported-runs.ts';
 
 type List = DataOf<'listRequests'>;
@@ -31,11 +32,21 @@ const parentNameOf = ({ post: { from, uid, parent } }: OpenJob): string | undefi
   parent && nameOf(`${from}.${uid}`, parent);
 const oldestFirst = ({ post: a }: OpenJob, { post: b }: OpenJob): number => a.ts - b.ts || a.seq - b.seq;
 
-export async function listRequests(
-  ports: RequestPorts,
-  { limit, kept, to: agent }: ArgsOf<'listRequests'>,
-): Promise<List> {
-  const to = agent === undefined ? undefined : (await lifecycleOf(ports, agent)).member;
+export async function listRequests(ports: RequestPorts, args: ArgsOf<'listRequests'>): Promise<List> {
+  if (args.to === undefined) return listJobs(ports, args);
+  const { member } = await lifecycleOf(ports, args.to);
+  const listed = await listJobs(ports, args, member);
+  for (let after = 0; listed.list !== undefined;) {
+    const page = await confirmedQuestions(ports, member, { after });
+    if (page.questions.length > 0) return { ...listed, hasUnanswered: true };
+    if (!page.more) return listed;
+    if (page.after === after) break;
+    after = page.after;
+  }
+  return {};
+}
+
+async function listJobs(ports: RequestPorts, { limit, kept }: ArgsOf<'listRequests'>, to?: Member): Promise<List> {
   const holders = kept && ports.children.parents.flat().filter(({ unkept }) => kept === 'all' || unkept);
   if (holders?.length === 0) return { list: { requests: [], omitted: 0, others: 0 } };
   if (holders && (await ports.outcomes.measure(holders, ports.writer)) === 'unknown') return {};
