@@ -291,6 +291,43 @@ describe('"post --reply-to" for a child job', () => {
   });
 });
 
+describe('an answer whose question has left the history', () => {
+  it('reaches the job, with a warning', async () => {
+    const { release, ann, ask, question, reply, result } = await releases();
+    await ask('v1');
+    const { id } = await question('v1');
+    await confirmAll(ann);
+    await trim(release, ann);
+    expect(await reply('yes', id)).toMatchObject({ code: 0, stderr: expect.stringContaining('may answer nothing') });
+    expect(await result('v1')).toBe('v1: yes');
+  });
+
+  it('is refused by the command and MCP once the child was asked anew, and the error names the new one', async () => {
+    const [ci, release, ann] = await team('ci', 'release', 'ann');
+    const handler = async ({ ask }) => textOf(await ask({ to: ann.name, text: 'ok?' }));
+    const stop = release.serve(handler);
+    await ci.post({ to: release.name, id: 'v1', text: 'v1' });
+    await hasPending(ann, 1);
+    await stop();
+    const [{ id }] = await questionsOf(ann);
+    await confirmAll(ann);
+    await trim(release, ann);
+    release.serve(handler);
+    await hasPending(ann, HISTORY + 1);
+
+    const advice = new RegExp(`Answer ${id}-2 instead`);
+    const reply = (typed: string) => as(ann, 'post', '--to', release.name, 'yes', '--reply-to', typed);
+    expect(await reply(id)).toMatchObject(refused(advice));
+    const { call } = await application(ann.name);
+    await expect(call('post', { to: release.name, text: 'yes', reply_to: id })).rejects.toThrow(advice);
+    expect(await reply(`${id}-2`)).toMatchObject({ code: 0, stderr: '' });
+    expect([textOf(await ci.ask({ to: release.name, id: 'v1' })), await sentBy(ann, release)]).toEqual([
+      'yes',
+      ['yes'],
+    ]);
+  });
+});
+
 it('the tree quotes each answer to a viewer who may read it, and the list invites nobody to answer', async () => {
   const { ci, release, ann, bob, job, ask, question, result } = await releases(thenBob);
   await ask('v1');

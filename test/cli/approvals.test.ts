@@ -138,7 +138,7 @@ describe('a typed reply that would answer nothing', () => {
     expect(await reply('0042')).toMatchObject({ code: 0 });
   });
 
-  it('is sent if its post has left the history, but is pending or was shown', async () => {
+  it('is sent if its post has left the history, but is pending or was shown, and otherwise with a warning', async () => {
     const [ci, ann] = await team('ci', 'ann');
     const channel = `team.${ci.name}`;
     await joinDurably(ann, channel);
@@ -155,7 +155,11 @@ describe('a typed reply that would answer nothing', () => {
     expect(await as(ann, 'post', '--to', ci.name, 'yes', '--reply-to', '7')).toMatchObject({ code: 0 });
     expect(await as(ann, 'post', channel, 'yes', '--reply-to', '7')).toMatchObject({ code: 0 });
     expect(await as(ci, 'post', '--to', ann.name, 'and this', '--reply-to', '7')).toMatchObject({ code: 0 });
-    expect(await as(ann, 'post', '--to', ci.name, 'yes', '--reply-to', 'shown')).toMatchObject({ code: 64 });
+    expect(await as(ann, 'post', '--to', ci.name, 'yes', '--reply-to', 'shown')).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('may answer nothing'),
+    });
+    expect(await as(ann, 'post', '--to', ci.name, 'yes', '--reply-to', '8')).toMatchObject({ code: 64 });
     expect(await call('post', { to: ci.name, text: 'yes', reply_to: 'shown' })).toMatchObject({ duplicate: false });
   });
 });

@@ -34,7 +34,7 @@ const isOwnRun = ({ principal }: Agent, id: string): boolean =>
 
 /**
  * Any other reply passes. If the daemon does not answer, so does this one.
- * @throws Plane3Error `reply.answered`.
+ * @throws Plane3Error `reply.answered`, `reply.asked-anew`.
  */
 export async function checkChildAnswer(agent: Agent, reply: Reply): Promise<ChildAnswer> {
   const { replyTo: id, to, channel = '', addendum } = reply;
@@ -55,7 +55,8 @@ async function checkAnswer(agent: Agent, reply: Reply, id: string, asker?: strin
   const question = await findQuestion(agent, id, asker);
   const from = asker ?? (question && nameOf(question.from.id));
   if (from === undefined) return { warnings: [] };
-  const [{ state, isRunning }, sent] = await Promise.all([agent.questionState(from, id), sentTo(agent, from, id)]);
+  const [{ state, by, isRunning }, sent] = await Promise.all([agent.questionState(from, id), sentTo(agent, from, id)]);
+  if (by !== undefined) return new Plane3Error('reply.asked-anew', { asker: from, id, by });
   const first = sent.find((post) => post.replyTo === id && isAnswer(post));
   const isSame = first && textOf(first) === (reply.text ?? '') && isDeepStrictEqual(dataOf(first), reply.data);
   const isFirst = first === undefined && state !== 'answered';
