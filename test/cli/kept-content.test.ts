@@ -9,7 +9,7 @@ const { office, cotal, mesh } = offices();
 
 it('a text that ends in a line end reaches a command, and comes back to ask, byte for byte', async () => {
   const { from, to } = await office();
-  const texts = ['one\n', 'crlf\r\n', 'empty line\n\n', 'both\r\n\r\n', 'three\n\n\n'];
+  const texts = ['one\n', 'two\r\nlines\r\n', 'empty line\n\n', 'both\r\n\r\n', 'three\n\n\n'];
   const worker = cotal(['work', '--as', to, '--reply', '--limit', `${texts.length}`, '--', 'cat']);
   for (const text of texts) {
     const file = join(mesh().root, 'patch');
@@ -19,12 +19,14 @@ it('a text that ends in a line end reaches a command, and comes back to ask, byt
   await worker.ended;
 });
 
-it('a text of several lines keeps its last LF, from a file or a command, and a single line loses it', async () => {
+it('a text of several lines keeps its last line end, from a file or a command, and a single line loses it', async () => {
   const { from, to, boss, clerk } = await office();
   const [file, patch] = [join(mesh().root, 'fix.patch'), '-old\n+new\n'];
   for (const [content, text] of [
     [patch, patch],
     ['yes\n', 'yes'],
+    ['yes\r\n', 'yes'],
+    ['yes\r', 'yes'],
   ]) {
     writeFileSync(file, content);
     await cotal(['post', '--to', to, '--file', file, '--as', from]).ended;
