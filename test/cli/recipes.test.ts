@@ -51,6 +51,31 @@ it.each(recipes)('the recipe $title prints what the page shows', async ({ script
   expect(await run(script)).toBe(prints);
 });
 
+it('the approver is told of a question, and is asked again after a typo', async () => {
+  const [listening] = /^cotal listen .*?^done$/ms.exec(readFileSync('docs/recipes.md', 'utf8'));
+  const script = `
+    mkdir stand-ins
+    printf '#!/bin/sh\\necho "$2" >> told\\n' > stand-ins/notify-send && chmod +x stand-ins/notify-send
+    PATH=$PWD/stand-ins:$PATH
+    set -m
+    { ${listening}; } &
+    listener=$!
+    set +m
+    cotal work --as tester --reply -- cat &
+    cotal post --to release v2 --id release-2 --as me
+    for answer in yse no; do
+      cotal work --as release --reply --until-empty -- sh release.sh
+      until [ -s told ]; do sleep 0.1; done
+      cotal post --to release $answer --reply-to "$(cotal answer --as ann --json | jq -r .id)" --as ann
+      while cotal job release-2 --to release --as me | grep -q waiting; do sleep 0.1; done
+    done
+    kill -- -$listener
+    cotal work --as release --reply -- sh release.sh &
+    cotal ask --to release --id release-2 --as me
+    head -n 1 told`;
+  expect(await run(script)).toBe('held back v2\nRun: cotal answer --as ann\n');
+});
+
 it('the pipeline keeps its open step when its worker stops, and cancels it when its job is cancelled', async () => {
   const boss = await mesh.connect(await addAgent(mesh.station, { name: 'boss', direct: true }));
   await boss.post({ to: 'planner', id: 'PR 1', text: 'the logout page' });
