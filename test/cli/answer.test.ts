@@ -361,6 +361,24 @@ it('a worker logs an approval as the answer to a child job', async () => {
 });
 
 describe('after a restore', () => {
+  it('a question whose answer is lost is listed again, the operator is told, and nobody is asked anew', async () => {
+    const { ci, ann, job, ask, question, reply, result } = await releases();
+    await ask('v1');
+    await confirmAll(ann);
+    const { restore } = await mesh.backUp();
+    const { id } = await question('v1');
+    await reply('yes', id);
+    expect([await result('v1'), await listed(ann.name)]).toEqual(['v1: yes', []]);
+
+    const { stderr } = await restore();
+    expect(stderr).toMatch(/Answers and cancels .* are lost.* numbers .* given again.*"cotal job" shows the waiting/s);
+    for (const agent of [ci, ann]) await until(() => agent.pendingCount().catch(() => false), 'no reconnect', 90_000);
+    await isWaiting(ci, job('v1'));
+    expect([await listed(ann.name), await questionsOf(ann)]).toMatchObject([['v1'], [{ id }]]);
+    expect(await reply('no', id)).toMatchObject({ code: 0 });
+    expect(await result('v1')).toBe('v1: no');
+  });
+
   it('a prompt that was open sends nothing, although another question has its number', async () => {
     const { ci, release, ann, ask } = await releases();
     await ask('kept');

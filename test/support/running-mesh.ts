@@ -70,12 +70,13 @@ export class RunningMesh {
       await this.station.close();
       await ws.run(['down']);
       renameSync(join(ws.root, '.cotal'), `${file}.lost`);
-      await ws.run(['restore', file, '--keep-credentials', '--root', ws.root]);
+      const restored = await ws.run(['restore', file, '--keep-credentials', '--root', ws.root]);
       await beforeUp();
       const port = isMoved ? 0 : new URL(this.url).port;
       const up = await ws.run(['up', '--detach', '--port', port, '--durability', 'relaxed', '--json']);
       this.url = up.json().broker.url;
       this.station = await openWorkstation({ root: ws.root, space: 'main', url: this.url });
+      return restored;
     };
     return { stderr, restore };
   }

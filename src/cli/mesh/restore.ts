@@ -17,6 +17,11 @@ const RIGHTS_RETURN = [
   '  Repeat these commands after "cotal up --detach".',
 ].join('\n');
 
+const ANSWERS_LOST = [
+  '! Answers and cancels since the backup are lost, and the numbers of later posts are given again.',
+  '  "cotal job" shows the waiting jobs. Before one is answered again, check whether its work was done.',
+].join('\n');
+
 const EXPORT_AGAIN = [
   "! Only this workspace's credentials are valid, because they were signed with a new key. Every other copy is refused.",
   '  After "cotal up --detach", export each file again with "cotal agent export NAME".',
@@ -44,6 +49,7 @@ export const define: Define = (command, frame) => {
         `✓ restored space ${space} of ${startedAt} in ${root}, with ${plural(agents, 'agent')}\n  Start it there with "cotal up --detach", or on a cluster with "cotal up --detach --server URL,URL,URL --replicas 3".`,
       );
       if (kept.length > 0) call.out.remark([KEPT_BESIDE, ...kept].join('\n  '));
+      call.out.remark(ANSWERS_LOST);
       call.out.remark(RIGHTS_RETURN);
       call.out.remark(keepCredentials ? COPIES_STAY_VALID : EXPORT_AGAIN);
       return 0;
