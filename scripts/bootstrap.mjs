@@ -2,9 +2,10 @@
 //
 //   node scripts/bootstrap.mjs [--tools] <command> [arguments…]
 //   node scripts/bootstrap.mjs --installed          after a plain "npm ci": takes that as the installation
+//   node scripts/bootstrap.mjs --check              refuses if the lockfile names other libraries than are installed
 //
 // This is plain JavaScript without dependencies, because it runs before any are installed.
-//   1. installs what running needs, if it is missing or older than the lockfile;
+//   1. installs what running needs, if it is missing or differs from the lockfile;
 //   2. puts back the development tools that were there before; with --tools, adds all of them (also tools/package.json);
 //   3. runs the command with the installed tools first on PATH, forwards every signal, and exits like the command.
 import '../bin/check-node.cjs';
@@ -26,8 +27,27 @@ const fingerprint = () =>
   createHash('sha256')
     .update(readFileSync(join(root, 'package-lock.json')))
     .digest('hex');
-const installed = (stamp) => existsSync(stamp) && readFileSync(stamp, 'utf8') === fingerprint();
 const has = (program) => existsSync(join(modules, '.bin', program));
+const readJson = (path) => JSON.parse(readFileSync(join(root, path), 'utf8'));
+
+/** The name of a library that is missing, or installed in another version than the lockfile names; undefined if there is none. */
+function changedLibrary({ withTools }) {
+  const changed = Object.entries(readJson('package-lock.json').packages).find(([path, library]) => {
+    if (!path.includes('node_modules/') || library.link || (library.dev && !withTools)) return false;
+    const manifest = join(path, 'package.json');
+    if (existsSync(join(root, manifest))) return readJson(manifest).version !== library.version;
+    // npm leaves out optional libraries that are for other platforms.
+    return !library.optional && !library.devOptional;
+  });
+  return changed?.[0].split('node_modules/').at(-1);
+}
+
+/** The lockfile also changes with plane3's own version, which needs no installation. */
+function installed(stamp) {
+  if (!existsSync(stamp)) return false;
+  if (readFileSync(stamp, 'utf8') === fingerprint()) return true;
+  return changedLibrary({ withTools: stamp === stamps.tools }) === undefined;
+}
 
 function npm(args) {
   const quiet = ['--no-audit', '--no-fund', '--loglevel=error'];
@@ -126,6 +146,16 @@ if (command === '--installed') {
   // `npm ci --omit=dev` leaves out esbuild, which a clone needs to bundle the short commands.
   if (has('esbuild')) withInstallLock(() => markInstalled(stamps.running));
   process.exit(0);
+}
+
+if (command === '--check') {
+  const library = changedLibrary({ withTools: false });
+  if (library === undefined) process.exit(0);
+  process.stderr.write(
+    `✗ plane3: its libraries have changed since they were installed in ${root}, for example ${library}.\n` +
+      '  Nothing was started. Stop what runs from that folder, and run "node scripts/bootstrap.mjs" there once as its owner.\n',
+  );
+  process.exit(1);
 }
 
 if (!installed(stamps.running) || (asksForTools && !installed(stamps.tools))) {

@@ -24,7 +24,7 @@ beforeEach(() => {
   mkdirSync(join(root, 'scripts'));
   cpSync(dirname(COTAL), join(root, 'bin'), { recursive: true });
   copyFileSync(BOOTSTRAP, join(root, 'scripts', 'bootstrap.mjs'));
-  writeFileSync(join(root, 'package-lock.json'), '{}');
+  writeFileSync(join(root, 'package-lock.json'), '{ "packages": {} }');
   disk.sync();
 });
 afterEach(() => {
@@ -32,6 +32,10 @@ afterEach(() => {
   disk.dispose();
   rmSync(folder, { recursive: true });
 });
+
+/** Changes the lockfile so that it names a new library. */
+const pull = () =>
+  writeFileSync(join(root, 'package-lock.json'), '{ "packages": { "node_modules/added": { "version": "1.0.0" } } }');
 
 const dependency = () => join(root, 'node_modules', 'module');
 
@@ -96,7 +100,7 @@ it('bin/cotal reinstalls changed dependencies at the next up, and for no other c
   const run = (command: string) => once(bootstrap(`echo "$1" >> ${installations}`, [cotal, command]), 'exit');
 
   await run('status');
-  writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');
+  pull();
   expect(await run('down')).toEqual([0, null]);
   expect(readFileSync(installations, 'utf8')).toBe('ci\n');
   expect(await run('up')).toEqual([0, null]);
@@ -115,7 +119,7 @@ it('the tools are added when asked for, without removing what runs, and are kept
   await run(...withTools);
   await run(...withTools);
   expect(readFileSync(installations, 'utf8')).toBe('ci --omit=dev\ninstall --no-save\n');
-  writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');
+  pull();
   await run(cotal, '--root', '.', 'up');
   expect(readFileSync(installations, 'utf8')).toBe('ci --omit=dev\ninstall --no-save\n'.repeat(2));
 });
@@ -130,16 +134,17 @@ it('after a plain npm ci, bin/cotal installs nothing, and puts the test tools ba
   await run(process.execPath, join(root, 'scripts', 'bootstrap.mjs'), '--installed');
   expect(await run(cotal, 'up')).toEqual([0, null]);
   expect(existsSync(installations)).toBe(false);
-  writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');
+  pull();
   expect(await run(cotal, 'up')).toEqual([0, null]);
   expect(readFileSync(installations, 'utf8')).toBe('ci\ninstall\n');
   expect(existsSync(vitest)).toBe(true);
 });
 
-it('bin/cotal still runs after a git pull when the checkout is read-only', async () => {
+it('in a read-only checkout whose libraries have changed, up refuses, and down still runs', async () => {
   const cotal = checkout();
   expect(await once(bootstrap('', [cotal]), 'exit')).toEqual([0, null]);
-  writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');
+  pull();
   execFileSync('mount', ['-o', 'remount,ro', root]);
-  expect(await once(bootstrap('', [cotal, 'up']), 'exit')).toEqual([0, null]);
+  expect(await once(bootstrap('', [cotal, 'up']), 'exit')).toEqual([1, null]);
+  expect(await once(bootstrap('', [cotal, 'down']), 'exit')).toEqual([0, null]);
 });
