@@ -10,7 +10,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Numbers } from '../domain/daemon/numbers.ts';
-import { isSame, optionOf } from '../domain/launcher/process-record.ts';
+import { isSame, lackingOptions, optionOf } from '../domain/launcher/process-record.ts';
 import { causeOf, restartWait } from '../domain/launcher/restart.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import type { ChildName, ExitFact } from '../machines/launcher/child.machine.ts';
@@ -124,12 +124,8 @@ export function childServices(options: ChildrenOptions): ChildServices {
       const { pid, argv } = survivor;
       adopted.set(pid, { ...survivor, logSize: sizeOf(logPath(nameOf(what))) });
       journal.tell('up.adopted', { what, pid });
-      const words = options.wordsFor?.(what) ?? [];
-      const had = argv && (optionOf(argv, '--http') === undefined ? [...argv, '--http', 'off'] : argv);
-      if (words.some((word) => had?.includes(word) === false)) {
-        // Port 0 is how we pass on an `--inspect` without a port.
-        journal.tell('up.unheeded', { what, options: words.join(' ').replace('--inspect 0', '--inspect') });
-      }
+      const lacking = argv ? lackingOptions(argv, options.wordsFor?.(what) ?? []) : [];
+      if (lacking.length > 0) journal.tell('up.unheeded', { what, options: lacking.join(' ') });
       return pid;
     },
 
