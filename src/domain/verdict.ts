@@ -174,6 +174,6 @@ export function runText(evidence: Evidence, { seq, ms, nextRunMs, note }: Run): 
 
 function othersText({ pending, running = 1 }: Evidence): string {
   const others = running > 1 ? `; ${running - 1} more running` : '';
-  const waiting = pending > running ? `; ${pending - running} waiting` : '';
-  return others + waiting;
+  const queued = pending > running ? `; ${pending - running} queued` : '';
+  return others + queued;
 }

@@ -47,7 +47,7 @@ const STUCK = [
     /^no reader; a direct post has waited for \d\d min; start a worker or reader for this agent$/,
     'cotal job --to frozen',
   ],
-  ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 waiting$/, "cotal job '#1'"],
+  ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 queued$/, "cotal job '#1'"],
   ['!', 'builder', /^running #10 for \d\d min$/, "cotal job '#10'"],
   ['!', 'looping', /^running #612 for \d\d min( \("\w+"\))?$/, "cotal job '#612'"],
   ['!', 'parent', /^running #9 for \d\d min$/, "cotal job '#9'"],
@@ -160,9 +160,9 @@ it('warnings fail no check of doctor, and a parked post still does', async () =>
   expect(await failing()).toEqual([]);
 });
 
-it('pending names an agent’s running posts and the first waiting one, and job --to lists its jobs, children too', async () => {
+it('pending names an agent’s running posts and the first queued one, and job --to lists its jobs, children too', async () => {
   expect((await cotal('pending --as hung')).stdout).toMatch(
-    /^ {2}running #1 .*\n.*first waiting post is #2 on to.hung/m,
+    /^ {2}running #1 .*\n.*first queued post is #2 on to.hung/m,
   );
   expect(await rows('job --to frozen')).toMatchObject([{ from: 'local.boss', seq: 7 }, { from: 'local.parent' }]);
   expect((await cotal('job --to builder')).stdout).toMatch(/^#10 +id build .* running /);

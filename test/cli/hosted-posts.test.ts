@@ -152,11 +152,11 @@ it('cotal pending gives no number to a hosted message that runs or waits', async
   const shown = async () => (await ws.run(['pending', 'joe'])).stdout;
   let text = '';
   for await (const _ of joe.read({ limit: 1, idleMs: 90_000 })) {
-    await soon(async () => (await shown()).includes('1 running, 1 waiting'), shown);
+    await soon(async () => (await shown()).includes('1 running, 1 queued'), shown);
     text = await shown();
     expect((await ws.run(['pending', '--json'])).stdout).toContain('running a post for');
   }
-  expect(text).toMatch(/running a post for .*\n.*the first waiting post is on hosted\.joe\.dm/);
+  expect(text).toMatch(/running a post for .*\n.*the first queued post is on hosted\.joe\.dm/);
 });
 
 it('no way of replying stores a reply to a hosted direct message, and each says so', async () => {

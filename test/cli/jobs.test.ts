@@ -147,7 +147,7 @@ it('a worker logs each run with its id and duration, and tells a sender with --o
   });
 });
 
-it('members, pending, status and the gauges tell connected from away, and running from waiting, for a pool', async () => {
+it('members, pending, status and the gauges tell connected from away, and running from queued, for a pool', async () => {
   const [boss] = await all('boss', 'pool');
   const url = /http:\/\/[\d.:]+/.exec(mesh.ws.log())?.[0];
   const named = (agents: string[]) => {
@@ -165,8 +165,8 @@ it('members, pending, status and the gauges tell connected from away, and runnin
   await named([waits, 'plane3_unattended_job_age_seconds{agent="local.pool"']);
 
   const workers = [worker('pool'), worker('pool')];
-  await says('pending pool', /3 pending, .*; 2 readers connected, 2 running, 1 waiting\n/);
-  await says('status', /pool +running #\d+ for \d+ s; 1 more running; 1 waiting/);
+  await says('pending pool', /3 pending, .*; 2 readers connected, 2 running, 1 queued\n/);
+  await says('status', /pool +running #\d+ for \d+ s; 1 more running; 1 queued/);
   await says('members to.pool', /members +local.pool\n +reading +local.pool: 2 readers connected, 2 running\n/);
   expect(JSON.parse((await cotal('members to.pool --json')).output)).toMatchObject({
     away: ['local.pool'],

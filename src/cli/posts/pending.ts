@@ -91,7 +91,7 @@ function printAgents(
 function postLines(agent: Judged, { firstWaiting: first }: DataOf<'backlogOf'>): string[] {
   const runs = (agent.runs ?? []).map((run) => runText(agent, run));
   if (first === undefined) return runs;
-  const which = agent.running === undefined ? 'oldest' : 'first waiting';
+  const which = agent.running === undefined ? 'oldest' : 'first queued';
   const number = isHostedChannel(first.channel) ? '' : `#${first.seq} `;
   return [...runs, `the ${which} post is ${number}on ${first.channel}, ${ageText(first.ageMs)} old`];
 }

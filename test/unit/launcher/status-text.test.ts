@@ -110,7 +110,7 @@ it('status gives the age of a worker’s oldest job, however many agents are awa
   const away = ['a', 'b', 'c'].map((name) => row(name, { readers: 0 }));
   const slow = row('slow', { pending: 9, readers: 1, running: 1, runs: [{ seq: 7, ms: 2_000 }] });
   expect(status(withMembers(...away, slow))).toContain(
-    ' | slow | running #7 for 2 s; 8 waiting; the oldest is 10 min old',
+    ' | slow | running #7 for 2 s; 8 queued; the oldest is 10 min old',
   );
 });
 

@@ -122,7 +122,7 @@ it('the five minutes of a run count from the last change of its note', () => {
   work(1, () => ({ 7: { text: 'last' } }));
   expect(verdict()).toMatchObject({
     state: 'long-run',
-    text: 'running #7 for 25 min ("last"), without progress for 5 min; 2 waiting',
+    text: 'running #7 for 25 min ("last"), without progress for 5 min; 2 queued',
   });
 });
 
