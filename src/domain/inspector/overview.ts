@@ -34,6 +34,8 @@ export interface Ranking {
   readonly entries: number;
   readonly total: number;
   readonly behind: number;
+  /** The jobs of all members that wait for an answer. */
+  readonly waitingJobs: number;
   readonly needLook: number;
   /** Some members that were not read may need a look too. */
   readonly mayBeMore: boolean;

@@ -66,11 +66,14 @@ function rowOf(row, most) {
 }
 
 /** @param {import('../../domain/inspector/overview.ts').Ranking} ranking */
-function summaryOf({ total, behind, matching, members }) {
+function summaryOf({ total, behind, waitingJobs, matching, members }) {
   if (total === 0) return 'none yet: an agent becomes one with "cotal join"';
+  const jobs = waitingJobs
+    ? ` · ${number(waitingJobs)} ${waitingJobs === 1 ? 'job' : 'jobs'} waiting for an answer`
+    : '';
   const found = matching < total ? ` · ${number(matching)} found` : '';
   const cut = members.length < matching ? ` · the first ${members.length} are listed; search for the others` : '';
-  return `${number(behind)} of ${number(total)} with pending posts${found}${cut}`;
+  return `${number(behind)} of ${number(total)} with pending posts${jobs}${found}${cut}`;
 }
 
 /** @param {import('../../domain/inspector/overview.ts').RankingAnswer} ranking */

@@ -38,6 +38,8 @@ it('the inspector’s ranking counts a waiting job, and needs no look at its age
   }
   await until(async () => (await daemon.exhibit.owed())?.entries === 0, 'a waiting job counts as pending');
   expect(await daemon.exhibit.ranking('bob')).toMatchObject({ needLook: 0, members: [{ pending: 0, waitingJobs: 1 }] });
+  // The total also has the jobs of members that are not listed.
+  expect(await daemon.exhibit.ranking('nobody')).toMatchObject({ waitingJobs: 1, members: [] });
 });
 
 it('parked posts block nothing even beyond the window size, do not count as pending, and survive a daemon restart', async () => {

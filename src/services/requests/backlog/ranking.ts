@@ -56,6 +56,7 @@ async function rankMembers(ports: RequestPorts, search: string): Promise<Ranking
     entries: all.reduce((sum, { pending }) => sum + pending, 0),
     total: all.length,
     behind: all.filter(({ pending }) => pending > 0).length,
+    waitingJobs: [...(totals.owed.waiting?.values() ?? [])].reduce((sum, count) => sum + count, 0),
     needLook: [...read, ...unread].filter(needsLook).length,
     mayBeMore: unread.some(({ doubt }) => doubt > 0),
     matching: matching.length,
