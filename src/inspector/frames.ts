@@ -28,12 +28,14 @@ export type OwnFrame =
   | { readonly type: '@plane3.dropped'; readonly count: number };
 
 type Typed<Kind extends string, Extra> = { readonly plane3: { readonly kind: Kind; readonly seq: number } & Extra };
-export type ActorFrame = Omit<StatelyActorEvent, 'id'> & Typed<'began' | 'lives', ActorSummary & Partial<MachineState>>;
+type Since = { readonly since?: number | undefined };
+export type ActorFrame = Omit<StatelyActorEvent, 'id'> &
+  Typed<'began' | 'lives', ActorSummary & Partial<MachineState> & Since>;
 export type SnapshotFrame = Omit<StatelySnapshotEvent, 'id' | 'snapshot'> & {
   readonly snapshot: { readonly status: string } & Partial<Pick<MachineState, 'value' | 'context' | 'tags'>>;
 } & (
     | Typed<'stepped', Omit<Stepped, 'kind' | 'event' | 'now' | 'root'> & { readonly states: readonly string[] }>
-    | Typed<'ended' | 'lives', object>
+    | Typed<'ended' | 'lives', Since>
   );
 export type EventFrame = Omit<StatelyEventEvent, 'id'>;
 export type Frame = OwnFrame | ActorFrame | SnapshotFrame | EventFrame;
@@ -59,14 +61,14 @@ export function frameOf(seen: Seen): Frame {
   }
 }
 
-interface ActorSeen {
+interface ActorSeen extends Since {
   readonly kind: 'began' | 'lives';
   readonly seq: number;
   readonly actor: Began['actor'];
   readonly now?: MachineState;
 }
 
-export function actorFrame({ kind, seq, actor, now }: ActorSeen): ActorFrame {
+export function actorFrame({ kind, seq, actor, now, since }: ActorSeen): ActorFrame {
   return {
     type: '@xstate.actor',
     _version: VERSION,
@@ -77,7 +79,7 @@ export function actorFrame({ kind, seq, actor, now }: ActorSeen): ActorFrame {
     createdAt: String(actor.began),
     definition: undefined,
     snapshot: now === undefined ? { status: 'active' } : { status: 'active', value: now.value, context: now.context },
-    plane3: { kind, seq, ...actor, ...(now === undefined ? {} : { states: now.states, tags: now.tags }) },
+    plane3: { kind, seq, ...actor, ...(now === undefined ? {} : { states: now.states, tags: now.tags, since }) },
   };
 }
 
@@ -101,6 +103,7 @@ export function stepFrame({
   source,
   facts,
   from,
+  since,
   taken,
   now,
   asked,
@@ -119,6 +122,7 @@ export function stepFrame({
       session,
       facts,
       from,
+      since,
       taken,
       states,
       asked,
@@ -140,9 +144,9 @@ export const stateFrame = ({ session, root }: ActorSummary, now: MachineState, s
   plane3: { kind: 'lives', seq },
 });
 
-export const endFrame = ({ seq, at, session, root, status }: Ended, last?: MachineState): SnapshotFrame => ({
+export const endFrame = ({ seq, at, session, root, status, since }: Ended, last?: MachineState): SnapshotFrame => ({
   ...snapshotHead(session, root, at),
   event: { type: '' },
   snapshot: { status, ...(last && { value: last.value, context: last.context }) },
-  plane3: { kind: 'ended', seq },
+  plane3: { kind: 'ended', seq, since },
 });

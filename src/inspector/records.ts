@@ -39,6 +39,8 @@ export interface Stepped extends Numbered {
   readonly source?: string;
   readonly facts: readonly ShownEvent[];
   readonly from: readonly string[];
+  /** The number of the record from which on the actor was in the state `from`. Viewers may lack the step that led there. */
+  readonly since: number;
   /** The arrows of the chart along which it went, in order; undefined if they are not known. */
   readonly taken: readonly string[] | undefined;
   readonly now: MachineState;
@@ -49,10 +51,14 @@ export interface Stepped extends Numbered {
 export interface Ended extends Numbered {
   readonly kind: 'ended';
   readonly status: string;
+  /** The number of the record from which on the actor was in its last state. */
+  readonly since: number;
 }
 export type Seen = Began | Stepped | Ended;
 
 export interface LiveActor {
   readonly actor: ActorSummary;
   readonly now?: MachineState;
+  /** The number of the record from which on it has been in that state. */
+  readonly since?: number;
 }

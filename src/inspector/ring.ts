@@ -36,6 +36,8 @@ export class Ring {
   readonly #contexts = new WeakMap<object, ShownObject>();
   /** Actors whose start is recorded: their end is then recorded too. */
   readonly #begun = new Set<string>();
+  /** For each machine, the number of the record of its last transition. If that step was skipped, it is the next record's. */
+  readonly #since = new Map<string, number>();
   #skipped = 0;
   /** The number of the next record, starting at 1. */
   #next = 1;
@@ -96,7 +98,8 @@ export class Ring {
     if (actor === undefined) return undefined;
     const snapshot = actor.machine === undefined ? undefined : this.#tap.snapshotOf(actor.session);
     const face = summaryOf(actor);
-    return snapshot === undefined ? { actor: face } : { actor: face, now: this.#standingOf(snapshot) };
+    if (snapshot === undefined) return { actor: face };
+    return { actor: face, now: this.#standingOf(snapshot), since: this.#since.get(session) ?? 0 };
   }
 
   #add(record: Seen): void {
@@ -116,15 +119,19 @@ export class Ring {
   }
 
   #ended({ session, root, machine, effect }: WatchedActor, status: string, at: number): void {
+    const since = this.#since.get(session) ?? 0;
+    this.#since.delete(session);
     const isKnown = this.#begun.delete(session);
     if (!isKnown && !this.#sampler.take(at, machine ?? effect, '(ended)')) {
       this.#skipped += 1;
       return;
     }
-    this.#add({ kind: 'ended', seq: this.#next, at, session, root, status });
+    this.#add({ kind: 'ended', seq: this.#next, at, session, root, status, since });
   }
 
   #stepped({ actor, at, event, source, facts, before, after, asked, said, taken, ignored }: Step): void {
+    const since = this.#since.get(actor.session) ?? 0;
+    if (!ignored) this.#since.set(actor.session, this.#next);
     // Nothing could correct the state of an actor after its end, so its last step is kept.
     const isLast = after.status !== 'active' && this.#begun.has(actor.session);
     if (!isLast && !this.#sampler.take(at, actor.machine ?? '', event.type)) {
@@ -142,6 +149,7 @@ export class Ring {
       ...(source === undefined ? {} : { source }),
       facts: facts.slice(0, MAX_ITEMS).map((fact) => shownEvent(fact, brief)),
       from: leavesOf(before?.value as StateValue | undefined),
+      since,
       taken: taken?.flatMap(arrowsOf).slice(0, MAX_ITEMS),
       now,
       asked: asked.slice(0, MAX_ITEMS).map(shownName),

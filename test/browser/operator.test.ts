@@ -95,6 +95,28 @@ it('a page that is opened after a burst of posts shows the present state of each
   await picture('1-present');
 });
 
+it('going back in time shows a state that dropped steps hide as unknown, and not as that of the last kept step', async () => {
+  await open(`${daemon}#fanout`);
+  await shows('#steps', /fanout/);
+  const isUnknown = async () => {
+    await page.keyboard.press('ArrowLeft');
+    return (await textOf('#tree [data-actor="hand-off"] .state')) === 'state unknown';
+  };
+  await until(isUnknown, () => textOf('#tree'), WAIT_MS);
+  await page.click('#tree [data-actor="hand-off"]');
+  await shows('#standing', /^State unknown/);
+  await expect.poll(litStates, { timeout: WAIT_MS }).toEqual([]);
+  await picture('12-unknown');
+});
+
+it('the tab Machines leads back to the daemon’s chart after another actor was selected', async () => {
+  await open(`${daemon}#daemon`);
+  await page.click('#tree [data-actor="lease"]');
+  await shows('#title', /^lease$/);
+  await page.click('#machines-tab');
+  await shows('#title', /^daemon$/);
+});
+
 it('a paused view keeps what it shows, although the steps before it were dropped', async () => {
   await open(`${daemon}#hand-off`);
   await shows('#steps', /Copies\.Storing/);
@@ -264,4 +286,17 @@ it('a page that is cut off names cotal inspect in each view, and says so if anot
   expect((await ws.run([...words, '--json'], { cwd: '/', env: { COTAL_ROOT: '' } })).json().url).toBe(
     await addressOf('delivery'),
   );
+});
+
+it('cotal up --inspect accepts a daemon that already has an inspector on some port', async () => {
+  expect((await cotal('up --detach --inspect')).stderr).not.toContain('was already running');
+});
+
+it('after a restart of the manager, the command on its page prints the manager’s address', async () => {
+  await open(await addressOf('manager'));
+  await cotal('down manager');
+  await cotal('up --detach --inspect');
+  const [, ...words] = (await page.locator('#again:visible code').innerText()).split(' ');
+  await picture('13-manager');
+  expect((await ws.run([...words, '--json'])).json()).toMatchObject({ process: 'manager' });
 });

@@ -143,6 +143,32 @@ it('the first address opens the daemon, and the page leads to the scenes that th
   }
 });
 
+it('a link in the header leads back to its machine after another actor was selected', async () => {
+  await openScene('eviction');
+  await page.locator('#tree [data-actor="door"]').click();
+  await page.locator('#title', { hasText: 'door' }).waitFor();
+  await page.locator('#scenes a', { hasText: 'eviction' }).click();
+  await page.locator('#chart svg > title', { hasText: 'eviction' }).waitFor({ state: 'attached' });
+  expect(await page.textContent('#standing')).toBe('Verified');
+  await page.screenshot({ path: 'test-artifacts/review-link.png' });
+});
+
+it('with a filter that finds several actors, the arrows step through the selected one', async () => {
+  await openAtEnd('eviction');
+  await page.fill('#filter', 'rail-wait');
+  const actor = page.locator('#tree [data-actor="rail-wait"]');
+  await actor.click();
+  const sessions = new Set();
+  for (let presses = 0; presses < 3; presses++) {
+    await page.keyboard.press('ArrowLeft');
+    sessions.add(await page.getAttribute('#steps tr[aria-current=true]', 'data-session'));
+  }
+  await page.screenshot({ path: 'test-artifacts/review-filter.png' });
+  expect([...sessions]).toEqual([await actor.getAttribute('data-session')]);
+  await page.fill('#filter', '');
+  await page.locator('#filter').blur();
+});
+
 it('the tree groups the actors by what runs them, and says from when on one has stopped', async () => {
   await openAtEnd('daemon');
   expect(await page.locator('#tree > .runner, #tree > li > button .id').allTextContents()).toEqual([

@@ -9,13 +9,14 @@ const MOST_RECORDS = 5_000;
 const KEPT_STEPS = 100;
 
 /**
- * @typedef {{ states: string[], value?: unknown, context?: unknown, tags?: string[] }} Standing
+ * @typedef {{ states: string[], since: number, value?: unknown, context?: unknown, tags?: string[] }} Standing `since` is
+ *   the moment from which on it is known to hold
  * @typedef {{ session: string, id: string, parent: string | undefined, machine: string | undefined, effect: string,
- *   began: number, ended: number, status?: string | undefined, now: Standing | undefined, nowAt: number }} Actor `began`,
+ *   began: number, ended: number, status?: string | undefined, now: Standing | undefined, nowAt: number, lastStep?: number }} Actor `began`,
  *   `ended` and `nowAt` are moments. `ended` is Infinity while it lives, and `now` includes all steps up to `nowAt`.
- *   `status` is XState's word for its end, if the page has seen that
+ *   `status` is XState's word for its end, if the page has seen that. `lastStep` is the moment of an ended actor's last transition
  * @typedef {{ seq: number, at: number, session: string, event: { type: string }, source?: string, facts: { type: string }[],
- *   from: string[], taken?: string[], now: Standing, asked: string[], said: { to: string, event: { type: string } }[], ignored: boolean }} Step
+ *   from: string[], since: number, taken?: string[], now: Standing, asked: string[], said: { to: string, event: { type: string } }[], ignored: boolean }} Step
  */
 
 export class History {
@@ -64,7 +65,7 @@ export class History {
         return;
       case '@xstate.snapshot':
         this.last = Math.max(this.last, frame.plane3.seq);
-        if (frame.plane3.kind === 'ended') this.#ended(frame.sessionId, frame.plane3.seq, frame.snapshot.status);
+        if (frame.plane3.kind === 'ended') this.#ended(frame.sessionId, frame.plane3, frame.snapshot.status);
         else this.#stepped(frame);
         return;
     }
@@ -82,12 +83,12 @@ export class History {
   hold(moment) {
     if (moment === this.#held?.moment) return;
     const present = moment === this.last ? [...this.actors.values()] : [];
-    const states = new Map(present.map(({ session, now }) => [session, now]));
+    const states = new Map(present.map((actor) => [actor.session, this.#find(actor, this.last)]));
     this.#held = moment === undefined ? undefined : { moment, states };
   }
 
   /**
-   * The state of an actor at a moment; undefined if it did not exist yet.
+   * The state of an actor at a moment; undefined if it did not exist yet, or if the page lacks the steps that would tell.
    * @param {Actor} actor
    * @param {number} moment
    */
@@ -100,12 +101,15 @@ export class History {
 
   /** @param {Actor} actor @param {number} moment @returns {Standing | undefined} */
   #find(actor, moment) {
-    if (moment >= this.last) return actor.now;
+    const latest = (actor.now?.since ?? 0) >= (actor.lastStep ?? 0) ? actor.now : undefined;
+    if (moment >= this.last) return latest;
     if (actor.began > moment) return undefined;
     const before = this.steps.findLast(({ session, seq }) => session === actor.session && seq <= moment);
-    if (before !== undefined) return before.now;
     const after = this.steps.find(({ session, seq }) => session === actor.session && seq > moment);
-    return after === undefined ? actor.now : { states: after.from };
+    const next = after === undefined ? latest : { states: after.from, since: after.since };
+    // The step before tells the state only if no later transition is missing.
+    if (before !== undefined && before.seq >= Math.min(moment, next?.since ?? moment)) return before.now;
+    return next !== undefined && next.since <= moment ? next : undefined;
   }
 
   /**
@@ -128,12 +132,12 @@ export class History {
 
   /** @param {any} frame */
   #began({ plane3, snapshot }) {
-    const { kind, seq, session, id, parent, machine, effect, states, tags } = plane3;
+    const { kind, seq, session, id, parent, machine, effect, states, tags, since } = plane3;
     this.last = Math.max(this.last, kind === 'began' ? seq : 0);
     const known = this.actors.get(session);
     // An actor that was already running started before anything that this page has seen, unless its start is known.
     const began = kind === 'began' ? seq : (known?.began ?? 0);
-    const now = states === undefined ? known?.now : { ...snapshot, states, tags };
+    const now = states === undefined ? known?.now : { ...snapshot, states, tags, since };
     const nowAt = states === undefined ? (known?.nowAt ?? 0) : this.last;
     this.actors.set(session, { session, id, parent, machine, effect, began, ended: Infinity, now, nowAt });
     if (kind !== 'lives') return;
@@ -146,7 +150,7 @@ export class History {
   #stepped({ event, snapshot, plane3 }) {
     const { states } = plane3;
     /** @type {Step} */
-    const step = { ...plane3, event, now: { ...snapshot, states } };
+    const step = { ...plane3, event, now: { ...snapshot, states, since: plane3.seq } };
     const last = this.steps.at(-1);
     if (last === undefined || last.seq < step.seq) this.steps.push(step);
     if (this.steps.length - this.#archived > (this.isPaused ? 10 : 1.1) * MOST_RECORDS) this.#forget();
@@ -157,17 +161,17 @@ export class History {
 
   /**
    * @param {string} session
-   * @param {number} seq
+   * @param {{ seq: number, since: number }} end its moment, and that of the actor's last transition
    * @param {string} [status]
    */
-  #ended(session, seq, status) {
+  #ended(session, { seq, since }, status) {
     const actor = this.actors.get(session);
-    if (actor !== undefined) Object.assign(actor, { ended: seq, status });
+    if (actor !== undefined) Object.assign(actor, { ended: seq, status, lastStep: since });
   }
 
   /** @param {number} seq */
   #endDoubted(seq) {
-    for (const session of this.#doubted) this.#ended(session, seq);
+    for (const session of this.#doubted) this.#ended(session, { seq, since: Infinity });
     this.#doubted.clear();
   }
 

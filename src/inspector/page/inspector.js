@@ -110,7 +110,7 @@ function draw() {
     className: isLive ? 'badge good' : 'badge bad',
   });
   the('again', HTMLElement).hidden = overview !== undefined;
-  update(the('inspect-command', HTMLElement), [new Text(`cotal inspect ${place}`)]);
+  update(the('inspect-command', HTMLElement), [new Text(`cotal inspect ${hello?.process ?? ''} ${place}`)]);
   if (hello === undefined) return;
   the('process', HTMLElement).textContent = `${hello.process} · space ${hello.space} · pid ${hello.pid}`;
   Object.assign(the('dropped', HTMLElement), { hidden: dropped === 0, textContent: `${dropped} records dropped` });
@@ -126,6 +126,10 @@ function draw() {
 }
 
 window.addEventListener('hashchange', draw);
+// A link to the present address causes no `hashchange`, but has to end the selection like any other.
+document.addEventListener('click', ({ target }) => {
+  if (target instanceof Element && target.closest('a')?.href === location.href) dispatchEvent(new Event('hashchange'));
+});
 openOnClick(draw);
 await repeat(readOverview);
 listen();

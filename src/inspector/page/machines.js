@@ -92,7 +92,9 @@ function draw() {
     ? 'Not running: a lane starts only to recover, review or load for its member.'
     : 'Not running.';
   element.title.textContent = withoutUids(actor?.id ?? shown.named);
-  element.standing.textContent = actor === undefined ? absent : (standing?.states ?? []).join(' ∥ ');
+  const unknown = actor?.machine === undefined ? '' : 'State unknown: the steps around this moment were not kept.';
+  element.standing.textContent =
+    actor === undefined || actor.began > now ? absent : (standing?.states.join(' ∥ ') ?? unknown);
   const halt = actor && history.haltOf(actor, now);
   const badges = (standing?.tags ?? []).map((tag) => make('span', 'badge', tag));
   update(element.tags, halt ? [make('span', 'badge warn', halt)] : badges);
@@ -106,7 +108,7 @@ function draw() {
     now,
   );
   // If later steps were dropped, the last one that is known did not lead to the present state.
-  const isLatest = step?.now.states.join() === standing?.states.join();
+  const isLatest = step?.seq === standing?.since;
   void drawChart({
     machine,
     states: standing?.states ?? [],
@@ -245,15 +247,21 @@ function goTo(seq) {
 /** @param {Step} step */
 const changesState = ({ from, now }) => from.join() !== now.states.join();
 
-/** Goes to the previous or next step that matches the filter. With Shift, it has to change a state. @param {-1 | 1} way @param {{ shiftKey: boolean }} event */
+/**
+ * The steps that the arrows stop at: those that match the filter. Once an actor is chosen, they are only that actor's,
+ * and all of them if the filter matches none.
+ */
+function stops() {
+  if (shown.chosen === undefined || element.all.checked) return history.steps.filter(wantedStep);
+  const own = history.steps.filter(({ session }) => session === shown.chosen);
+  return own.some(wantedStep) ? own.filter(wantedStep) : own.filter(({ ignored }) => !ignored);
+}
+
+/** Goes to the previous or next stop. With Shift, it has to change a state. @param {-1 | 1} way @param {{ shiftKey: boolean }} event */
 function walk(way, { shiftKey }) {
   const now = moment();
-  /** @param {Step} step */
-  const isStop = (step) => wantedStep(step) && (!shiftKey || changesState(step));
-  const next =
-    way === -1
-      ? history.steps.findLast((step) => step.seq < now && isStop(step))
-      : history.steps.find((step) => step.seq > now && isStop(step));
+  const steps = stops().filter((step) => !shiftKey || changesState(step));
+  const next = way === -1 ? steps.findLast(({ seq }) => seq < now) : steps.find(({ seq }) => seq > now);
   if (next !== undefined) goTo(next.seq);
 }
 

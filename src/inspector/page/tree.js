@@ -104,7 +104,7 @@ export function drawTree(list, { history, moment, chosen, found }) {
   const row = (actor) => {
     const button = make('button', history.lives(actor, moment) ? '' : 'ended');
     const isMachine = actor.machine !== undefined;
-    const standing = (history.at(actor, moment)?.states ?? []).join(' ∥ ');
+    const standing = history.at(actor, moment)?.states.join(' ∥ ') ?? 'state unknown';
     button.dataset.actor = actor.id;
     button.setAttribute('aria-current', String(actor.session === chosen));
     button.append(make('span', isMachine ? 'id' : 'id effect', withoutUids(actor.id)));

@@ -80,3 +80,26 @@ it('a new page has the real state of a running and of an ended actor whose last 
   expect([running, ended].map(({ sessionId }) => page.actors.get(sessionId).now.states)).toEqual([['On'], ['Done']]);
   expect(page.dropped).toBe(1);
 });
+
+it('between dropped steps an actor’s state is unknown, and from its last step on it is known again', async () => {
+  const tap = new Tap({ now: () => 0 });
+  const ring = new Ring(tap, { burst: 1 });
+  const clock = createMachine({ id: 'clock', on: { '*': { actions: () => {} } } });
+  const [running, stopped, other] = [toggle, createMachine({ ...toggle.config, id: 'stopped' }), clock].map((machine) =>
+    createActor(machine, { inspect: tap.inspect }).start(),
+  );
+  // Only the first flip of each is kept. Each event of the other actor is of a new kind, so it makes a moment.
+  const moments = ['a', 'b', 'c', 'd'].map((type) => {
+    for (const actor of [running, stopped]) actor.send({ type: 'flip' });
+    other.send({ type });
+    return ring.last;
+  });
+  stopped.stop();
+  const page = openPage(ring);
+  await until(() => page.actors.get(stopped.sessionId)?.status === 'stopped', 'the end');
+  const statesOf = ({ sessionId }) => moments.map((moment) => page.at(page.actors.get(sessionId), moment)?.states);
+  expect(statesOf(running)).toEqual([undefined, undefined, undefined, ['Off']]);
+  expect(statesOf(stopped)).toEqual([undefined, undefined, undefined, undefined]);
+  const kept = page.steps.findLast(({ session }) => session === running.sessionId);
+  expect(page.at(page.actors.get(running.sessionId), kept.seq).states).toEqual(['On']);
+});
