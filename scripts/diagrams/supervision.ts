@@ -22,7 +22,7 @@ export interface Supervised {
   readonly about: string;
   /** What an item is, if there is one child for each. */
   readonly per?: string;
-  /** No actor runs it. A class does its work, and a test compares the two. */
+  /** No actor runs it. Plain code does its work, and a test compares the two. */
   readonly isChartOnly?: boolean;
   /** In the order in which they start. They stop in reverse order. */
   readonly children?: readonly Supervised[];
@@ -234,6 +234,7 @@ export const supervision: readonly Program[] = [
             about: 'joins a channel: live first, then durably',
           },
           each('question', 'ask', 'posts a question, and waits for the reply'),
+          { ...each('job', 'direct post', 'charts a job’s states, and needs no actor'), isChartOnly: true },
           each(
             'work-pool',
             'work',

@@ -3,6 +3,7 @@ import { clientMachine } from './client/client.machine.ts';
 import { connectionMachine } from './client/connection.machine.ts';
 import { demandMachine } from './client/demand.machine.ts';
 import { durableMembershipMachine } from './client/durable-membership.machine.ts';
+import { jobMachine } from './client/job.machine.ts';
 import { postingMachine } from './client/posting.machine.ts';
 import { questionMachine } from './client/question.machine.ts';
 import { readingMachine } from './client/reading.machine.ts';
@@ -95,6 +96,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     demandMachine,
     durableMembershipMachine,
     questionMachine,
+    jobMachine,
   ],
   manager: [
     managerMachine,

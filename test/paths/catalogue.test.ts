@@ -33,7 +33,7 @@ it('the diagram of the actor tree shows every machine that runs, with the child 
   expect(drawn.filter((line) => line.includes('→'))).toEqual([...new Set([...declared, ...builtByEffect])].sort());
   expect(
     catalogue.filter(({ name }) => !drawn.some((line) => line.endsWith(` ${name}`))).map(({ name }) => name),
-  ).toEqual(['member']);
+  ).toEqual(['member', 'job']);
 });
 
 it('only the rule for invoked machines handles a stored snapshot, from which an actor would start without its timers', () => {

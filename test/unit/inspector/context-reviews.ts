@@ -27,6 +27,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   fanout: { shown: ['waiting', 'failures', 'posts'] },
   reader: { shown: ['laneLimit', 'workLimit', 'lane', 'scan', 'lanes', 'working', 'waiting', 'started', 'failures'] },
   'hand-off': { shown: ['areCopiesDue', 'areRemovalsDue'] },
+  job: { shown: [] },
   member: { shown: ['isInDoubt', 'isRemoving'] },
   scan: { shown: ['room', 'round', 'later'] },
   lane: { shown: ['member', 'retries', 'backOffMs', 'backOffLimitMs', 'attempts', 'failures'] },
