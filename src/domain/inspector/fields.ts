@@ -175,6 +175,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   untilPage: 'name',
   size: 'name',
   isWhole: 'name',
+  isBounded: 'name',
   isLastChance: 'name',
   isSibling: 'name',
   isClosing: 'name',

@@ -40,6 +40,7 @@ const CAUSES = {
   'stop.requested': 'stop',
   'effect.failed': 'stop',
 };
+const isSuspending = (step: WorkerStep): boolean => step.from === 'runPost' && step.received('run.suspended');
 const isSpent = (step: WorkerStep): boolean =>
   hasFailed(step) && step.before.context.failures + 1 >= step.before.context.attempts;
 const earnsPause = ({ before: { context } }: WorkerStep): boolean =>
@@ -68,7 +69,9 @@ export const samples = samplesOf(workerMachine, {
     runPost: [
       ...facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed', 'run.suspended'),
       { type: 'run.deferred', delayMs: DELAY_MS },
+      { type: 'run.suspended', isBounded: true },
     ],
+    gatherQuestions: facts('run.suspended', 'run.rejected', 'run.failed', 'run.succeeded'),
     timeRun: facts('run.overdue'),
     watchPost: facts('post.withdrawn'),
     terminateRun: facts('run.gone'),
@@ -100,7 +103,7 @@ export const samples = samplesOf(workerMachine, {
     isDraining,
     isStopping,
   }),
-  limit: 400_000,
+  limit: 600_000,
   happyPath: [
     'Waiting',
     'Checking.Asking',
@@ -254,7 +257,7 @@ export const samples = samplesOf(workerMachine, {
     {
       clause: 'J5',
       says: 'when a run fails, times out, prints too much, loses its post or is stopped, it is told to end, with a deadline',
-      when: (step) => step.before.is('Running') && step.received(...Object.keys(CAUSES)),
+      when: (step) => step.before.is('Running') && step.received(...Object.keys(CAUSES)) && !isSuspending(step),
       holds: (step) =>
         (step.started('terminateRun')?.cause === CAUSES[step.fact.type] && step.armed('grace')) ||
         'the command goes on',
@@ -332,10 +335,33 @@ export const samples = samplesOf(workerMachine, {
         starts(step, 'suspendPost') === hasEnded(step, 'suspension') || 'it runs on, or is asked for twice',
     },
     {
+      clause: 'J10',
+      says: 'a run that a question has suspended goes on for its parallel questions, and its timeout is not begun anew',
+      when: (step) => isSuspending(step) || starts(step, 'gatherQuestions'),
+      holds: (step) =>
+        (isSuspending(step) &&
+          starts(step, 'gatherQuestions') &&
+          step.after.running('timeRun') &&
+          !starts(step, 'timeRun')) ||
+        'only one person is asked, or the run has no end',
+    },
+    {
+      clause: 'J10',
+      says: 'the wait for parallel questions has a bound of its own only if the run asks for one, and the run is then suspended',
+      when: (step) => step.after.is('Running') || step.elapsed === 'gathering',
+      holds: (step) =>
+        (step.elapsed === 'gathering'
+          ? step.started('terminateRun')?.cause === 'suspension'
+          : step.armed('gathering') === (isSuspending(step) && step.fact.isBounded === true)) ||
+        'a slow question is cut off, or a dead one holds the slot',
+    },
+    {
       clause: 'J9',
       says: 'a drain or --limit leaves a run alone, and the worker remembers to take no further post',
       when: (step) => step.before.is('Running') && step.received('drain.requested', 'limit.reached'),
-      holds: (step) => (!step.stopped('runPost') && step.after.context.isClosing) || 'work is wasted',
+      holds: (step) =>
+        (!step.stopped('runPost') && !step.stopped('gatherQuestions') && step.after.context.isClosing) ||
+        'work is wasted',
     },
     {
       clause: 'J9',

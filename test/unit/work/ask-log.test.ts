@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { newAskLog, noteAsk, takeSilentChild } from '../../../src/connectors/work/ask-log.ts';
+import { AskLog, noteAsk } from '../../../src/connectors/work/ask-log.ts';
 
 const [payer, writer] = ['payer', 'writer'].map((to) => ({ to, id: `child-${'0'.repeat(24)}` }));
 
@@ -15,7 +15,8 @@ it.each([
   ],
   ['none is named without a question', () => {}, undefined],
 ])('%s', (_, run, expected) => {
-  const path = newAskLog();
-  run(() => noteAsk({ COTAL_ASK_LOG: path }));
-  expect([takeSilentChild(path), existsSync(path)]).toEqual([expected, false]);
+  const log = new AskLog();
+  run(() => noteAsk({ COTAL_ASK_LOG: log.path }));
+  log.close();
+  expect([log.silentChild, existsSync(log.path)]).toEqual([expected, false]);
 });
