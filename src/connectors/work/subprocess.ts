@@ -5,6 +5,7 @@ import type { Readable } from 'node:stream';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { inspectProcess } from '../../services/local/processes/processes.ts';
 import type { Outlet } from './outlet.ts';
 import type { Pipes } from './pipes.ts';
 import { keepOpen, Relay } from './relay.ts';
@@ -87,6 +88,11 @@ export class Subprocess {
   async outlasts(ms: number, signal: AbortSignal): Promise<void> {
     do await pause(Math.max(ms - this.#relay.ranMs, Math.min(ms, PIPES_MS)), undefined, { signal });
     while (this.#hasExited || this.#relay.ranMs < ms);
+  }
+
+  /** Asks the system too, because the command's last output can be read before its exit is reported. */
+  get hasExited(): boolean {
+    return this.#hasExited || (this.session !== undefined && inspectProcess(this.session).kind === 'gone');
   }
 
   get stdout(): Buffer {

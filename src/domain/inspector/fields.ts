@@ -176,6 +176,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   size: 'name',
   isWhole: 'name',
   isBounded: 'name',
+  hadSucceeded: 'name',
   isLastChance: 'name',
   isSibling: 'name',
   isClosing: 'name',

@@ -28,7 +28,10 @@ const hasFailed = (step: WorkerStep): boolean =>
 const isDeferred = (step: WorkerStep): boolean => hasEnded(step, 'deferral') && !step.before.context.isDraining;
 const isUnfit = (step: WorkerStep): boolean => hasEnded(step, 'rejection', 'overflow');
 const isCutShort = (step: WorkerStep): boolean =>
-  hasEnded(step, 'stop', 'failure', 'timeout') && step.before.context.isDraining && step.before.context.isLastChance;
+  hasEnded(step, 'stop', 'failure', 'timeout') &&
+  step.before.context.isDraining &&
+  step.before.context.isLastChance &&
+  !step.fact.hadSucceeded;
 const CAUSES = {
   'run.failed': 'failure',
   'run.overdue': 'timeout',
@@ -74,7 +77,7 @@ export const samples = samplesOf(workerMachine, {
     gatherQuestions: facts('run.suspended', 'run.rejected', 'run.failed', 'run.succeeded'),
     timeRun: facts('run.overdue'),
     watchPost: facts('post.withdrawn'),
-    terminateRun: facts('run.gone'),
+    terminateRun: [...facts('run.gone'), { type: 'run.gone', hadSucceeded: true }],
     killRun: facts('run.gone'),
     postReply: facts('reply.settled', 'reply.unfit', 'post.withdrawn', 'mesh.stalled'),
     confirmPost: facts('post.settled', 'mesh.stalled'),
