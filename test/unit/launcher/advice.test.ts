@@ -1,7 +1,9 @@
 import { expect, it } from 'vitest';
 import { readNumbers } from '../../../src/domain/config.ts';
+import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
 import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
 import { fact } from '../../../src/launcher/doctor/fact.ts';
+import { stalledFact } from '../../../src/launcher/doctor/stalled-fact.ts';
 
 const place = { root: '/mesh', space: 'main', numbers: readNumbers({}), way: { kind: 'background' } };
 const advice = (...names: string[]) =>
@@ -112,4 +114,14 @@ it('cotal doctor says how to restart a broker whose store answers nothing, also 
   expect(adviceFor([...facts, fact('delivery.parked', false, [], '')], place)).toEqual([expect.any(String), restart]);
   expect(adviceFor(facts.slice(0, 2), place)).toEqual([expect.stringContaining('may only be busy')]);
   expect(adviceFor([...facts, fact('cluster.nodes', false, {}, '')], place)).not.toContainEqual(restart);
+});
+
+it('cotal doctor names the waiting jobs and "cotal job" for a worker that stands still at their limit, and for no other', () => {
+  const adviceAt = (reason) => {
+    const worker = { agent: 'local.release', host: 'ci', pid: 71, seq: 9, ms: 60_000, reason };
+    return adviceFor([stalledFact('delivery.stalled', [worker])], place).join();
+  };
+  const { message } = new Plane3Error('park.full', { member: 'local.release', limit: 10_000 });
+  expect(adviceAt(message)).toMatch(/waiting jobs.*"cotal job" lists them/);
+  expect(adviceAt('the broker does not answer')).not.toContain('cotal job');
 });
