@@ -42,6 +42,8 @@ export class Wakes {
   readonly #tell: (news: JobNews) => void;
   readonly #shelves = new Map<string, Shelf>();
   readonly #reads = new InOrder();
+  /** For each child that was confirmed without an answer, how many posts the history had lost when it was last found there. */
+  readonly #absentAt = new WeakMap<Child, number>();
 
   constructor(ports: RequestPorts, tell: (news: JobNews) => void) {
     this.#ports = ports;
@@ -127,13 +129,16 @@ export class Wakes {
   async #check(member: Member, jobs: readonly WaitingJob[]): Promise<void> {
     const ports = this.#ports;
     await this.#readOutcomes(jobs);
-    const isRouted = await awaitWriter(ports, (waiting) => waiting, answered(await ports.posts.frontier()).seq);
+    const { seq, removed } = answered(await ports.posts.frontier());
+    const isRouted = await awaitWriter(ports, (waiting) => waiting, seq);
     const children = jobs.map(({ childId }) => ports.children.child(member, childId));
     const states = await childStates(
       ports,
       member,
       children.filter((child) => child !== undefined),
+      (child) => this.#absentAt.get(child) === removed,
     );
+    for (const [child, state] of states) if (state === 'absent') this.#absentAt.set(child, removed);
     const nested = jobs.filter(({ hasParent }) => hasParent);
     const isOrphan = await areOrphans(ports, nested);
     const orphans = new Set(nested.filter((_, at) => isOrphan[at]));

@@ -12,7 +12,8 @@ export function memoryPosts(wire: Wire): Posts {
   const { chat, clock, space } = broker;
   let pullMore = () => {};
   return {
-    frontier: () => wire.look('posts.frontier', () => ({ kind: 'frontier', seq: chat.lastSeq })),
+    frontier: () =>
+      wire.look('posts.frontier', () => ({ kind: 'frontier', seq: chat.lastSeq, removed: chat.lastSeq - chat.size })),
 
     ends: () =>
       wire.look('posts.ends', () => ({

@@ -41,7 +41,9 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
   return {
     async frontier() {
       const info = await store.info();
-      return info.kind === 'reply' ? { kind: 'frontier', seq: info.value.state.last_seq } : silence(info);
+      if (info.kind !== 'reply') return silence(info);
+      const { last_seq: seq, messages } = info.value.state;
+      return { kind: 'frontier', seq, removed: seq - messages };
     },
 
     async ends() {
