@@ -58,7 +58,7 @@ import { forCommand } from './cluster/command-connection.ts';
 import { keepCredentials } from './credentials.ts';
 import { describeStopped } from './doctor/store-facts.ts';
 import { checkClock, keysForBroker, limitOnRunning, shareKeys } from './keys.ts';
-import { describeLeaky, isLeakyBroker, leakyByFiles, leakyByGrants } from './leaky-agents.ts';
+import { describeLeaky, isLeakyBroker, type LeakyAgent, leakyByFiles, leakyByGrants } from './leaky-agents.ts';
 import { limitStore } from './limit-store.ts';
 import { prepareStore } from './prepare-store.ts';
 import type { StoreAccess } from './rebuild/store.ts';
@@ -258,9 +258,16 @@ export class Mesh {
   /** If a credential file of any space has a pattern that leaks on an older nats-server, that one is too old for this mesh. */
   async #findBinary(): Promise<NatsServer> {
     const { root, progress } = this.#options;
-    const leaky = leakyByFiles(root, spacesOf(root));
+    const findFixed = () => findNatsServer({ progress, need: NATS_SERVER_LEAK_FIXED });
+    let leaky: LeakyAgent[];
+    try {
+      leaky = leakyByFiles(root, spacesOf(root));
+    } catch (unreadable) {
+      // A file that cannot be read may have such a pattern.
+      return findFixed().catch(() => Promise.reject(unreadable));
+    }
     if (leaky.length === 0) return findNatsServer({ progress });
-    return findNatsServer({ progress, need: NATS_SERVER_LEAK_FIXED }).catch((error: unknown) => {
+    return findFixed().catch((error: unknown) => {
       if (!(error instanceof Plane3Error && error.is('broker.no-binary'))) throw error;
       throw new Plane3Error('up.leaky-grants', { ...error.facts, agents: describeLeaky(leaky, this.#space) });
     });

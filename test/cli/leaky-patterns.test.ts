@@ -1,6 +1,6 @@
 /** Before nats-server 2.15.4, a read pattern that ends in `*` leaks. The tests follow one mesh from broker to broker. */
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
@@ -147,5 +147,24 @@ it('on an older broker that is named or already runs, up warns and doctor fails,
   await cotal('down');
   expect(await up()).not.toContain('2.15.4');
   expect(downloads).toBe(0);
+  await cotal('down');
+});
+
+it('a credential file that up may not read may have such a pattern, and does not keep up from starting 2.15.4', async () => {
+  await up();
+  await cotal('agent add ida --read news');
+  await cotal('down');
+  chmodSync(fileOf('ida'), 0);
+  const asOwner = process.getuid() === 0 ? 'setpriv --bounding-set -dac_override,-dac_read_search' : '';
+  const network = `https_proxy=http://127.0.0.1:${proxy.address().port} no_proxy=127.0.0.1`;
+  const upWith = (path: string) =>
+    ws.shell(`${network} COTAL_NATS_SERVER= PATH='${path}':"$PATH" ${asOwner} cotal up --detach --port 0`);
+
+  const refused = await upWith(join(older, '..'));
+  expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('local.ida.creds: EACCES')]);
+  const started = await upWith(`${join(older, '..')}:${join(fixed, '..')}`);
+  expect(started.code, started.stderr).toBe(0);
+  chmodSync(fileOf('ida'), 0o600);
+  expect(await cotal('doctor')).toContain('(2.15.4)');
   await cotal('down');
 });
