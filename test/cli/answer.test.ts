@@ -1,6 +1,7 @@
 /** A person sees the questions that await her, and answers each of them once, without typing an id. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { globSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
@@ -395,4 +396,18 @@ describe('after a restore', () => {
     expect(await terminal.ended()).toMatchObject({ code: 1, screen: expect.stringContaining('nothing was sent') });
     expect([await sentBy(ann, release), await listed(ann.name)]).toEqual([[], ['kept', 'other']]);
   });
+});
+
+it('after the loss of CHAT, both lists have what is pending, although a question that she had read is lost', async () => {
+  const { ci, release, ann, ask, question } = await releases();
+  await trim(ci, release);
+  await ask('read');
+  await confirmAll(ann);
+  await ask('unread');
+  const { id } = await question('unread');
+  await ws.run(['down']);
+  rmSync(globSync(`${ws.root}/.cotal/broker/store/jetstream/*/streams/CHAT_main`)[0], { recursive: true });
+  await ws.run(['up', '--detach', '--port', new URL(mesh.url).port, '--durability', 'relaxed']);
+  expect(await listed(ann.name)).toEqual(['unread']);
+  expect(await ws.run(['job', '--to', ann.name, '--json'])).toMatchObject({ stdout: expect.stringContaining(id) });
 });
