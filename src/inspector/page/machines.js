@@ -248,8 +248,8 @@ function goTo(seq) {
 const changesState = ({ from, now }) => from.join() !== now.states.join();
 
 /**
- * The steps that the arrows stop at: those that match the filter. Once an actor is chosen, they are only that actor's,
- * and all of them if the filter matches none.
+ * The steps that the arrows stop at: those that match the filter. Once an actor is chosen, they are only that actor's.
+ * If the filter matches none of its steps, the arrows stop at each of them.
  */
 function stops() {
   if (shown.chosen === undefined || element.all.checked) return history.steps.filter(wantedStep);

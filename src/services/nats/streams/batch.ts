@@ -28,7 +28,7 @@ import { asHeaders } from '../internals/raw-headers.ts';
 export const BATCH_MAX = 1000;
 /** Up to so many messages are cheaper one by one, at a sync each: an atomic batch costs a single server 6 to 12. */
 export const FEW_MESSAGES = 7;
-/** The same limit for messages that must keep their order. It is lower, because each waits for the answer to the one before. */
+/** Up to so many messages that must keep their order go one by one. They are fewer, because each waits for the one before. */
 export const MAX_SERIAL_WRITES = 4;
 /** Broker error: the batch is incomplete, because one of its messages was refused on its own. */
 const INCOMPLETE = 10176;
