@@ -27,13 +27,16 @@ export interface ChildAnswer {
 const UNCHECKED =
   'the delivery daemon has not said whether this question was answered before; only its first answer counts';
 
-/** A repeated run may word its answer differently. The MCP server of a run may have only COTAL_JOB. */
+/**
+ * Whether this process belongs to the run of that child job. Such a run may answer again, because a repeated run may word
+ * its answer differently. The MCP server of a run may have only COTAL_JOB.
+ */
 const isOwnRun = ({ principal }: Agent, id: string): boolean =>
   authorInRun(process.env, directChannel(principal), id) !== undefined ||
   shaped(parentSchema, readJson(Buffer.from(process.env.COTAL_JOB ?? '')))?.link.id === id;
 
 /**
- * Any other reply passes. If the daemon does not answer, so does this one.
+ * Checks an answer to a child job. A reply to any other post passes, and so does every reply while no daemon answers.
  * @throws Plane3Error `reply.answered`, `reply.asked-anew`.
  */
 export async function checkChildAnswer(agent: Agent, reply: Reply): Promise<ChildAnswer> {
