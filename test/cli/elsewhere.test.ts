@@ -214,7 +214,8 @@ it('cotal up names what is wrong with a changed server: max_control_line, or a l
   const [node] = await startNodes(station, [], 1);
   const { max_control_line } = JSON.parse(readFileSync(join(node.folder, 'nats.conf'), 'utf8'));
   const up = () => station.shell(`cotal up -d --server ${node.url}`);
-  for (const tooShort of [undefined, 512]) {
+  // From its default of 4,096 on, nats-server 2.15.4 gives the login a longer line of its own.
+  for (const tooShort of [4_000, 512]) {
     await restartWith(node, { max_control_line: tooShort });
     expect((await up()).stderr).toContain(`max_control_line of the server below the ${max_control_line}`);
   }
