@@ -88,7 +88,7 @@ export const groups: readonly Group[] = [
     name: 'installs',
     long: true,
     needs: [programs('git'), registry, chromium],
-    files: ['cli/package{,-managers}', 'scripts/{fresh-clone,prepare}'],
+    files: ['cli/{package,package-managers}', 'scripts/{fresh-clone,prepare}'],
   },
   { name: 'applications', long: true, needs: [registry, namespaces, programs('tmux')], files: ['applications/**/*'] },
   { name: 'charts', long: true, pure: true, files: ['paths/live-and-drawn'] },
@@ -142,7 +142,7 @@ export const groups: readonly Group[] = [
     bundled: true,
     mocks: true,
     files: [
-      'cli/{ask-retirement,kept-posts,torture-flags}',
+      'cli/{agents/ask-retirement,kept-posts,torture-flags}',
       'integration/{daemon/stop-handover,provider/link-settings}',
     ],
   },

@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { reuseProcess } from '../support/reused-process.ts';
-import { keysPath, letIn, plantRevocations } from '../support/revocations.ts';
-import { Workstation } from '../support/workstation.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { keysPath, letIn, plantRevocations } from '../../support/revocations.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

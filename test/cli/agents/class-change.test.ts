@@ -1,12 +1,12 @@
 /** The class that a channel has at the time of a post decides who gets it, however late the post is copied. */
 import { jetstreamManager } from '@nats-io/jetstream';
 import { expect, it } from 'vitest';
-import { type Agent, textOf } from '../../src/client/client.ts';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { joinDurably } from '../support/agents.ts';
-import { connectAsAnybody } from '../support/lease-history.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { type Agent, textOf } from '../../../src/client/client.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 reuseProcess();
 

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { followJoined } from '../../src/cli/posts/rejoin.ts';
-import { JoinedChannels } from '../../src/services/local/workspace/joined-channels.ts';
+import { followJoined } from '../../../src/cli/posts/rejoin.ts';
+import { JoinedChannels } from '../../../src/services/local/workspace/joined-channels.ts';
 
 let root: string;
 beforeEach(() => {
@@ -23,7 +23,7 @@ const bob = { owner: 'local', actor: 'bob', uid: 'u'.repeat(26) };
 it('concurrent joins by one agent all end up in its list of joined channels', async () => {
   const children = HEADS.map((head) =>
     fork(
-      fileURLToPath(new URL('../support/join-child.ts', import.meta.url)),
+      fileURLToPath(new URL('../../support/join-child.ts', import.meta.url)),
       [root, 'main', 'bob', head, String(EACH)],
       { execArgv: ['--conditions=plane3-source'] },
     ),

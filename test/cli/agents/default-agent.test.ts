@@ -1,7 +1,7 @@
 /** The short ways to set up an agent and to act as it: `agent add --join`, and COTAL_AS. */
 import { expect, it } from 'vitest';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

@@ -1,11 +1,11 @@
 /** An agent whose narrower grant waits for a daemon is shut out meanwhile, and comes back by itself or as it is advised. */
 import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { agentCredsPath } from '../../src/services/local/keys/mint.ts';
-import { untilHandedOff } from '../support/agents.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { teamsOn } from '../support/teams.ts';
+import { agentCredsPath } from '../../../src/services/local/keys/mint.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { teamsOn } from '../../support/teams.ts';
 
 reuseProcess();
 const mesh = new RunningMesh([], {}, { manager: true });

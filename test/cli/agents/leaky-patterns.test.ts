@@ -4,12 +4,12 @@ import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, wr
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { addAgent, grantAgent, openWorkstation } from '../../src/manager/embed.ts';
-import { findMesh } from '../../src/services/local/broker/mesh-registry.ts';
-import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
-import { startMesh } from '../../src/testing/mesh.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Workstation } from '../support/workstation.ts';
+import { addAgent, grantAgent, openWorkstation } from '../../../src/manager/embed.ts';
+import { findMesh } from '../../../src/services/local/broker/mesh-registry.ts';
+import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
+import { startMesh } from '../../../src/testing/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

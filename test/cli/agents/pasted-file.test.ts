@@ -2,9 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 const ws = new Workstation();

@@ -2,12 +2,12 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { Agent } from '../../src/client/client.ts';
-import { grantAgent } from '../../src/manager/embed.ts';
-import { joinDurably, textOf, untilHandedOff } from '../support/agents.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import type { Agent } from '../../../src/client/client.ts';
+import { grantAgent } from '../../../src/manager/embed.ts';
+import { joinDurably, textOf, untilHandedOff } from '../../support/agents.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -1,9 +1,9 @@
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { openManager } from '../../src/embedding/manager.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { letIn } from '../support/revocations.ts';
-import { Workstation } from '../support/workstation.ts';
+import { openManager } from '../../../src/embedding/manager.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { letIn } from '../../support/revocations.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 /** Without a manager, the process of a command does all its work. */

@@ -1,13 +1,13 @@
 /** What `cotal agent retire` asks of the manager on a cluster. The cluster and the manager are simulated. */
 import { expect, it, vi } from 'vitest';
-import { askRetirement } from '../../src/cli/agents/ask-retirement.ts';
-import { requestManager, workAt } from '../../src/cli/shared/ask-manager.ts';
-import type { Workspace } from '../../src/cli/shared/workspace.ts';
+import { askRetirement } from '../../../src/cli/agents/ask-retirement.ts';
+import { requestManager, workAt } from '../../../src/cli/shared/ask-manager.ts';
+import type { Workspace } from '../../../src/cli/shared/workspace.ts';
 
-vi.mock('../../src/manager/retire.ts', () => ({
+vi.mock('../../../src/manager/retire.ts', () => ({
   currentLifecycle: async () => ({ state: 'active', lifecycleUid: 'first' }),
 }));
-vi.mock('../../src/cli/shared/ask-manager.ts', () => ({
+vi.mock('../../../src/cli/shared/ask-manager.ts', () => ({
   isOnCluster: () => true,
   withWorkstation: (_: Workspace, work: (station: object) => unknown) => work({}),
   requestManager: vi.fn(async () => undefined),

@@ -1,10 +1,10 @@
 /** The commands say who gets a post and what a change takes back, and their advice destroys nothing. */
 import { expect, it } from 'vitest';
-import type { Agent } from '../../src/client/client.ts';
-import { grantAgent } from '../../src/manager/embed.ts';
-import { applicationsOf, texts, untilConfirmed as untilPending } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import type { Agent } from '../../../src/client/client.ts';
+import { grantAgent } from '../../../src/manager/embed.ts';
+import { applicationsOf, texts, untilConfirmed as untilPending } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 reuseProcess();
 
