@@ -37,7 +37,7 @@ const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
     'worker-seeds': { about: 'random lives of a hosted node (--seeds N, --from N, --seed N, --on KIND)' },
     instants: {
       about: 'kills at many instants, with the default time limits',
-      line: 'vitest run --testTimeout 3600000 daemon/instants.test.ts cli/instants.test.ts',
+      line: 'vitest run --testTimeout 3600000 daemon/instants.test.ts cli/mesh/instants.test.ts',
       env: { INSTANTS_BOUNDS: 'default' },
     },
     'broker-matrix': { about: 'the integration tests on each nats-server in NATS_SERVERS' },

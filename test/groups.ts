@@ -77,12 +77,12 @@ export const groups: readonly Group[] = [
     needs: [containers, disks, programs('buildah', 'mmdebstrap', 'docker-compose'), registry],
     files: ['containers/image'],
   },
-  { name: 'users', long: true, bundled: true, needs: [otherUsers, containers, disks], files: ['cli/other-users'] },
+  { name: 'users', long: true, bundled: true, needs: [otherUsers, containers, disks], files: ['cli/mesh/other-users'] },
   { name: 'torture', long: true, bundled: true, needs: [disks], files: ['torture/{plants,random,scripts}'] },
   { name: 'clocks', long: true, bundled: true, needs: [programs('cc')], files: ['clocks/**/*'] },
   { name: 'browser', long: true, bundled: true, needs: [chromium, programs('cc')], files: ['browser/**/*'] },
   { name: 'relay', long: true, bundled: true, needs: [relayBrokers], files: ['provider/relay/**/*'] },
-  { name: 'portable', long: true, bundled: true, needs: [programs('ps', 'lsof')], files: ['cli/portable'] },
+  { name: 'portable', long: true, bundled: true, needs: [programs('ps', 'lsof')], files: ['cli/mesh/portable'] },
   { name: 'shells', long: true, bundled: true, needs: [programs('tmux', 'zsh', 'fish')], files: ['cli/completion'] },
   {
     name: 'installs',
@@ -123,7 +123,7 @@ export const groups: readonly Group[] = [
       'provider/{acceptance-workerd,acceptance-in-process,link-alone}',
       'integration/provider/repair',
       // The three uses: as a daemon, embedded by a manager, and reviewed in the inspector.
-      'cli/story',
+      'cli/mesh/story',
       'integration/{daemon/embedded,manager/example,inspector/inspector}',
       // A team that talks in channels.
       'cli/{talk,whom}',

@@ -1,11 +1,11 @@
 /** A mesh that was started with numbers of its own is used without their variables. */
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { untilHandedOff } from '../support/agents.ts';
-import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { applicationsOf, untilConfirmed } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { startOf } from '../../src/services/local/processes/processes.ts';
-import { Runbook } from '../support/runbook.ts';
-import { until } from '../support/until.ts';
-import { runs, Workstation } from '../support/workstation.ts';
+import { startOf } from '../../../src/services/local/processes/processes.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { until } from '../../support/until.ts';
+import { runs, Workstation } from '../../support/workstation.ts';
 
 const station = new Workstation(
   { COTAL_DELIVERY_BROKER_GONE_MS: '60000', COTAL_MANAGER_DRAIN_MS: '500' },

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { reuseProcess } from '../support/reused-process.ts';
-import { type Ran, runs, Workstation } from '../support/workstation.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { type Ran, runs, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -1,11 +1,11 @@
 /** One life with every bound as it is by default: a lease of 30 s, a window of 15 s, a restart that waits for the row. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { unreadPosts } from '../../src/cli/agents/taken-back.ts';
-import { numbers } from '../../src/domain/daemon/numbers.ts';
-import { portsOf } from '../../src/services/local/broker/broker.ts';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { connectAsAnybody, LeaseHistory } from '../support/lease-history.ts';
-import { Workstation } from '../support/workstation.ts';
+import { unreadPosts } from '../../../src/cli/agents/taken-back.ts';
+import { numbers } from '../../../src/domain/daemon/numbers.ts';
+import { portsOf } from '../../../src/services/local/broker/broker.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { connectAsAnybody, LeaseHistory } from '../../support/lease-history.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 let ws: Workstation;
 beforeEach(() => {

@@ -1,12 +1,12 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { accountsOf, operatorKeys, spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { credsPath, keepCreds, mint } from '../../src/services/local/keys/mint.ts';
-import { markStart } from '../../src/services/local/processes/mesh-locks.ts';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { type Ran, runs, Workstation } from '../support/workstation.ts';
+import { accountsOf, operatorKeys, spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { credsPath, keepCreds, mint } from '../../../src/services/local/keys/mint.ts';
+import { markStart } from '../../../src/services/local/processes/mesh-locks.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { type Ran, runs, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

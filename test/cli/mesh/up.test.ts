@@ -3,13 +3,13 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { lockState } from '../../src/services/local/processes/kernel-lock.ts';
-import { storeLockPath } from '../../src/services/local/processes/mesh-locks.ts';
-import { startOf } from '../../src/services/local/processes/processes.ts';
-import { holderNow } from '../../src/services/local/processes/reservation.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { type Running, runs, Workstation } from '../support/workstation.ts';
+import { lockState } from '../../../src/services/local/processes/kernel-lock.ts';
+import { storeLockPath } from '../../../src/services/local/processes/mesh-locks.ts';
+import { startOf } from '../../../src/services/local/processes/processes.ts';
+import { holderNow } from '../../../src/services/local/processes/reservation.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { type Running, runs, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

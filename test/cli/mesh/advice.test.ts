@@ -1,10 +1,10 @@
 /** The first command that `doctor` advises cures the mesh, and it outlives the terminal. The tests share one mesh. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { flood } from '../support/flood.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { type Ran, runs, Workstation } from '../support/workstation.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { flood } from '../../support/flood.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { type Ran, runs, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -4,13 +4,13 @@
  * time held the row. `INSTANTS_SEED` repeats a run; `npm run -s probe -- instants` has more instants and the default bounds.
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { numbers } from '../../src/domain/daemon/numbers.ts';
-import { portsOf } from '../../src/services/local/broker/broker.ts';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { Random } from '../../src/torture/random.ts';
-import { connectAsAnybody, LeaseHistory } from '../support/lease-history.ts';
-import { until } from '../support/until.ts';
-import { runs, Workstation } from '../support/workstation.ts';
+import { numbers } from '../../../src/domain/daemon/numbers.ts';
+import { portsOf } from '../../../src/services/local/broker/broker.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { Random } from '../../../src/torture/random.ts';
+import { connectAsAnybody, LeaseHistory } from '../../support/lease-history.ts';
+import { until } from '../../support/until.ts';
+import { runs, Workstation } from '../../support/workstation.ts';
 
 const isWhole = process.env.INSTANTS_BOUNDS === 'default';
 const ttlMs = isWhole ? numbers.leaseTtlMs : 2_000;

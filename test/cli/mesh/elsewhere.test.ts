@@ -7,15 +7,15 @@ import { decode } from '@nats-io/jwt';
 import { connectAgent, Plane3Error } from 'plane3/client';
 import { openManager } from 'plane3/manager';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { newPair } from '../../src/services/credential.ts';
-import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
-import { revokeUsers, spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
-import { selfSigned } from '../support/certificate.ts';
-import { nodeAt, startNodes, type TestNode } from '../support/nodes.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { type Ran, Workstation } from '../support/workstation.ts';
+import { newPair } from '../../../src/services/credential.ts';
+import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
+import { revokeUsers, spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
+import { selfSigned } from '../../support/certificate.ts';
+import { nodeAt, startNodes, type TestNode } from '../../support/nodes.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { type Ran, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

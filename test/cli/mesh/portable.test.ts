@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { Workstation } from '../support/workstation.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 const ws = new Workstation({ COTAL_PROC: '/nowhere' });
 afterAll(() => ws.dispose());

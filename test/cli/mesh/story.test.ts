@@ -1,11 +1,11 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { streams } from '../../src/domain/wire/subjects.ts';
-import { type Cotal, cotalOf } from '../support/cli.ts';
-import { type DaemonProcess, startProcess } from '../support/delivery/daemon.ts';
-import { connectAsAnybody } from '../support/lease-history.ts';
-import { type Mesh, startMesh } from '../support/mesh.ts';
-import { reuseProcess } from '../support/reused-process.ts';
+import { streams } from '../../../src/domain/wire/subjects.ts';
+import { type Cotal, cotalOf } from '../../support/cli.ts';
+import { type DaemonProcess, startProcess } from '../../support/delivery/daemon.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 
 reuseProcess();
 

@@ -1,6 +1,6 @@
 /** What `cotal doctor` advises if the disk is slow. strace delays the syncs that it measures. */
 import { expect, it, onTestFinished } from 'vitest';
-import { Workstation } from '../support/workstation.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 const DOCTOR = 'strace -f -qq -o /dev/null --seccomp-bpf --trace=fsync --inject=fsync:delay_exit=3000 cotal doctor';
 

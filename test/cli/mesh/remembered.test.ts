@@ -4,11 +4,11 @@ import { cpSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { recordMesh } from '../../src/services/local/broker/mesh-registry.ts';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { recordMesh } from '../../../src/services/local/broker/mesh-registry.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -1,14 +1,14 @@
 /** What cannot be known is said to be that, and never that there is none. */
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { bucketStream, buckets, railSubjects, streams } from '../../src/domain/wire/subjects.ts';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { type Cotal, cotalOf } from '../support/cli.ts';
-import { type DaemonProcess, startProcess } from '../support/delivery/daemon.ts';
-import { connectAsAnybody } from '../support/lease-history.ts';
-import { type Mesh, startMesh } from '../support/mesh.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
+import { bucketStream, buckets, railSubjects, streams } from '../../../src/domain/wire/subjects.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { type Cotal, cotalOf } from '../../support/cli.ts';
+import { type DaemonProcess, startProcess } from '../../support/delivery/daemon.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -2,10 +2,10 @@ import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
-import { until } from '../support/until.ts';
-import { runs, Workstation } from '../support/workstation.ts';
+import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
+import { until } from '../../support/until.ts';
+import { runs, Workstation } from '../../support/workstation.ts';
 
 const ws = new Workstation();
 const older = join(ws.folder, 'nats-server');

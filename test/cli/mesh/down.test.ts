@@ -2,16 +2,16 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { numbers } from '../../src/domain/daemon/numbers.ts';
-import { stopOf } from '../../src/launcher/stopper.ts';
-import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
-import { inspectProcess, startOf } from '../../src/services/local/processes/processes.ts';
-import { holderNow } from '../../src/services/local/processes/reservation.ts';
-import { untilFrozen } from '../support/agents.ts';
-import { TestJournal } from '../support/delivery/daemon.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { type Running, runs, Workstation } from '../support/workstation.ts';
+import { numbers } from '../../../src/domain/daemon/numbers.ts';
+import { stopOf } from '../../../src/launcher/stopper.ts';
+import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
+import { inspectProcess, startOf } from '../../../src/services/local/processes/processes.ts';
+import { holderNow } from '../../../src/services/local/processes/reservation.ts';
+import { untilFrozen } from '../../support/agents.ts';
+import { TestJournal } from '../../support/delivery/daemon.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { type Running, runs, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -1,16 +1,16 @@
 /** `cotal up` with its manager, and everything that goes through it, as a person does it. */
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { endpointGateKey, gateSchema } from '../../src/domain/manager/auth-rows.ts';
-import { LEASE_KEY, managerSubject } from '../../src/domain/wire/subjects.ts';
-import { openWorkstation } from '../../src/manager/embed.ts';
-import { managerIdentity } from '../../src/services/local/keys/manager-identity.ts';
-import { mint } from '../../src/services/local/keys/mint.ts';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStreams } from '../support/outrun.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { runs, Workstation } from '../support/workstation.ts';
+import { endpointGateKey, gateSchema } from '../../../src/domain/manager/auth-rows.ts';
+import { LEASE_KEY, managerSubject } from '../../../src/domain/wire/subjects.ts';
+import { openWorkstation } from '../../../src/manager/embed.ts';
+import { managerIdentity } from '../../../src/services/local/keys/manager-identity.ts';
+import { mint } from '../../../src/services/local/keys/mint.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { withStreams } from '../../support/outrun.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { runs, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

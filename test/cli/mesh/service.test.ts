@@ -3,10 +3,10 @@ import { X509Certificate } from 'node:crypto';
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { shownCertificate } from '../../src/services/nats/connection/shown-certificate.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { type Running, Workstation } from '../support/workstation.ts';
+import { shownCertificate } from '../../../src/services/nats/connection/shown-certificate.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { type Running, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -20,9 +20,9 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { takeLock } from '../../src/services/local/processes/kernel-lock.ts';
-import { until } from '../support/until.ts';
-import { type Running, Workstation } from '../support/workstation.ts';
+import { takeLock } from '../../../src/services/local/processes/kernel-lock.ts';
+import { until } from '../../support/until.ts';
+import { type Running, Workstation } from '../../support/workstation.ts';
 
 const LONG = { timeout: 300_000 };
 const SERVICE = 65_534;

@@ -3,12 +3,12 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { encodeUser } from '@nats-io/jwt';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { permissionsOf } from '../../src/domain/auth/permissions.ts';
-import { credsText, newPair } from '../../src/services/credential.ts';
-import { planeOf, spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { runs, Workstation } from '../support/workstation.ts';
+import { permissionsOf } from '../../../src/domain/auth/permissions.ts';
+import { credsText, newPair } from '../../../src/services/credential.ts';
+import { planeOf, spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { runs, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 
