@@ -44,7 +44,7 @@ export const groups: readonly Group[] = [
     bundled: true,
     needs: [disks],
     files: [
-      'cli/{flood,full-disk,full-node,full-output,power-cut}',
+      'cli/{flood,full-disk,full-node,posts/full-output,power-cut}',
       'integration/launcher/disks',
       'integration/nats/small-disk',
       'scripts/bootstrap',
@@ -126,7 +126,7 @@ export const groups: readonly Group[] = [
       'cli/mesh/story',
       'integration/{daemon/embedded,manager/example,inspector/inspector}',
       // A team that talks in channels.
-      'cli/{talk,whom}',
+      'cli/{posts/talk,posts/whom}',
       // Open sessions that ask each other.
       'cli/session-story',
       // The README's examples.

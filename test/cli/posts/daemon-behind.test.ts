@@ -1,10 +1,10 @@
 /** What readers are told while the writer has not reached a stored post. The broker pauses the writer's consumer for that. */
 import { expect, it, onTestFinished } from 'vitest';
-import { atHand, connectAllowed } from '../../bench/space.ts';
-import { cotalOf } from '../support/cli.ts';
-import { startInProcess } from '../support/delivery/daemon.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { startMesh } from '../support/mesh.ts';
+import { atHand, connectAllowed } from '../../../bench/space.ts';
+import { cotalOf } from '../../support/cli.ts';
+import { startInProcess } from '../../support/delivery/daemon.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { startMesh } from '../../support/mesh.ts';
 
 it('an empty inbox says that the daemon is behind, on stderr and in the note of MCP', async () => {
   const mesh = await startMesh();

@@ -1,10 +1,10 @@
 /** Direct posts while parts of the mesh are away or lost, and from an exported agent. */
 import { globSync, rmSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { commandLinesIn } from '../support/command-lines.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { commandLinesIn } from '../../support/command-lines.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

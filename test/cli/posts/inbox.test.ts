@@ -2,13 +2,13 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Agent } from '../../src/client/client.ts';
-import { writeAtomic } from '../../src/services/local/workspace/files.ts';
-import { readAll, textOf, untilHandedOff } from '../support/agents.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
-import type { Ran } from '../support/workstation.ts';
+import type { Agent } from '../../../src/client/client.ts';
+import { writeAtomic } from '../../../src/services/local/workspace/files.ts';
+import { readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
+import type { Ran } from '../../support/workstation.ts';
 
 reuseProcess();
 

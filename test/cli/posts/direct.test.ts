@@ -1,14 +1,14 @@
 /** Direct posts through the library, the commands and MCP. */
 import { expect, it } from 'vitest';
-import { type Agent, type Surfaced, textOf } from '../../src/client/client.ts';
-import { replyTarget } from '../../src/connectors/warnings/reply-target.ts';
-import { directChannel } from '../../src/domain/client/direct.ts';
-import { addAgent, grantAgent, listAgents, retire, rotateAgent } from '../../src/manager/embed.ts';
-import { joinDurably, untilHandedOff } from '../support/agents.ts';
-import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
-import { MemoryJournal } from '../support/memory/journal.ts';
-import { withStreams } from '../support/outrun.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { type Agent, type Surfaced, textOf } from '../../../src/client/client.ts';
+import { replyTarget } from '../../../src/connectors/warnings/reply-target.ts';
+import { directChannel } from '../../../src/domain/client/direct.ts';
+import { addAgent, grantAgent, listAgents, retire, rotateAgent } from '../../../src/manager/embed.ts';
+import { joinDurably, untilHandedOff } from '../../support/agents.ts';
+import { applicationsOf, untilConfirmed } from '../../support/mcp.ts';
+import { MemoryJournal } from '../../support/memory/journal.ts';
+import { withStreams } from '../../support/outrun.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
 const { application } = applicationsOf(mesh);

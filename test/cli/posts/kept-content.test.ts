@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { offices } from '../support/office.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { offices } from '../../support/office.ts';
 
 const { office, cotal, mesh } = offices();
 

@@ -1,10 +1,10 @@
 /** A team on MCP, TypeScript and shell talks in channels. */
 import { expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { applicationsOf, untilConfirmed } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -4,10 +4,10 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { COTAL, type Cotal, cotalOf } from '../support/cli.ts';
-import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
-import { type Mesh, startMesh } from '../support/mesh.ts';
-import { reuseProcess } from '../support/reused-process.ts';
+import { COTAL, type Cotal, cotalOf } from '../../support/cli.ts';
+import { type InProcess, startInProcess } from '../../support/delivery/daemon.ts';
+import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 
 reuseProcess();
 

@@ -2,12 +2,12 @@
 import { execFileSync } from 'node:child_process';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { HALF, oddText, SHOWN, withoutHighHalves } from '../support/odd-text.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import '../support/seed.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { HALF, oddText, SHOWN, withoutHighHalves } from '../../support/odd-text.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import '../../support/seed.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

@@ -1,14 +1,14 @@
 /** Many questions at once, and how each one ends. */
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { type Agent, type AskOptions, isReply, type Surfaced, textOf } from '../../src/client/client.ts';
-import { McpAsk } from '../../src/connectors/mcp/ask.ts';
-import { REQUEST_MAX } from '../../src/domain/wire/ops/limits.ts';
-import { addAgent, retire } from '../../src/manager/embed.ts';
-import { untilFrozen } from '../support/agents.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { type Agent, type AskOptions, isReply, type Surfaced, textOf } from '../../../src/client/client.ts';
+import { McpAsk } from '../../../src/connectors/mcp/ask.ts';
+import { REQUEST_MAX } from '../../../src/domain/wire/ops/limits.ts';
+import { addAgent, retire } from '../../../src/manager/embed.ts';
+import { untilFrozen } from '../../support/agents.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const HISTORY = 300;
 const mesh = new RunningMesh(['--quota', '300', '--history', `${HISTORY}`]);

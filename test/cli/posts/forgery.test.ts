@@ -2,20 +2,20 @@
 import { jetstream } from '@nats-io/jetstream';
 import * as fc from 'fast-check';
 import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { type Agent, type Message, textOf } from '../../src/client/client.ts';
-import { addAgent, type IssuedAgent } from '../../src/manager/embed.ts';
-import { readCreds } from '../../src/services/credential.ts';
-import { meshKeys } from '../../src/services/local/keys/auth-store.ts';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/storage-connection.ts';
-import { StoreLimit } from '../../src/services/storage/store-limit.ts';
-import { joinDurably } from '../support/agents.ts';
-import { bodyOf, forgeries, headWith, postRaw, type RawPost, subjectOf } from '../support/forger.ts';
-import { connectAsAnybody } from '../support/lease-history.ts';
-import { withStreams } from '../support/outrun.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { type Agent, type Message, textOf } from '../../../src/client/client.ts';
+import { addAgent, type IssuedAgent } from '../../../src/manager/embed.ts';
+import { readCreds } from '../../../src/services/credential.ts';
+import { meshKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../../src/services/storage/storage-connection.ts';
+import { StoreLimit } from '../../../src/services/storage/store-limit.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { bodyOf, forgeries, headWith, postRaw, type RawPost, subjectOf } from '../../support/forger.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { withStreams } from '../../support/outrun.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -1,12 +1,12 @@
 /** The commands of an agent's day. Longer than 300 lines: all of them use one mesh. */
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { connectAsAccount } from '../support/agents.ts';
-import { type Cotal, cotalOf, type Ran } from '../support/cli.ts';
-import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
-import { type Mesh, startMesh } from '../support/mesh.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until as untilIn } from '../support/until.ts';
+import { connectAsAccount } from '../../support/agents.ts';
+import { type Cotal, cotalOf, type Ran } from '../../support/cli.ts';
+import { type InProcess, startInProcess } from '../../support/delivery/daemon.ts';
+import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until as untilIn } from '../../support/until.ts';
 
 reuseProcess();
 

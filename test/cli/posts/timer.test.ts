@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
-import { firedTimer } from '../../src/domain/timers/timers.ts';
-import { cotalOf } from '../support/cli.ts';
-import { startInProcess } from '../support/delivery/daemon.ts';
-import { startMesh } from '../support/mesh.ts';
-import { reuseProcess } from '../support/reused-process.ts';
+import { firedTimer } from '../../../src/domain/timers/timers.ts';
+import { cotalOf } from '../../support/cli.ts';
+import { startInProcess } from '../../support/delivery/daemon.ts';
+import { startMesh } from '../../support/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 
 reuseProcess();
 

@@ -3,13 +3,13 @@ import { execFile } from 'node:child_process';
 import { globSync, readFileSync, rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { type Agent, connectAgent } from '../../src/client/client.ts';
-import { joinDurably, readAll, textOf, untilHandedOff } from '../support/agents.ts';
-import { COTAL } from '../support/cli.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Runbook } from '../support/runbook.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { type Agent, connectAgent } from '../../../src/client/client.ts';
+import { joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { COTAL } from '../../support/cli.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -1,12 +1,12 @@
 /** An agent that was away, through the commands and the official MCP client; and what the operator sees of a flood. */
 import { stripVTControlCharacters } from 'node:util';
 import { expect, it } from 'vitest';
-import { addAgent } from '../../src/manager/embed.ts';
-import { joinDurably, untilHandedOff } from '../support/agents.ts';
-import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { joinDurably, untilHandedOff } from '../../support/agents.ts';
+import { applicationsOf, texts, untilConfirmed } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -2,12 +2,12 @@
 import { once } from 'node:events';
 import { expect, it } from 'vitest';
 import { createActor, createMachine, fromPromise } from 'xstate';
-import { textOf } from '../../src/client/client.ts';
-import { untilHandedOff } from '../support/agents.ts';
-import { blocksOf } from '../support/examples.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, hasPending, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { blocksOf } from '../../support/examples.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, hasPending, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh();
 const { team } = teamsOn(mesh);

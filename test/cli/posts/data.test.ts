@@ -2,11 +2,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { dataOf, ParkNowError, textOf } from '../../src/client/client.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { hasParked, teamsOn } from '../support/teams.ts';
+import { dataOf, ParkNowError, textOf } from '../../../src/client/client.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { hasParked, teamsOn } from '../../support/teams.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

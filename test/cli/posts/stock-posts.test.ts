@@ -2,10 +2,10 @@
 import { jetstream } from '@nats-io/jetstream';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import { expect, it, onTestFinished } from 'vitest';
-import { type Agent, textOf } from '../../src/client/client.ts';
-import type { IssuedAgent } from '../../src/manager/embed.ts';
-import { readAll, untilHandedOff } from '../support/agents.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { type Agent, textOf } from '../../../src/client/client.ts';
+import type { IssuedAgent } from '../../../src/manager/embed.ts';
+import { readAll, untilHandedOff } from '../../support/agents.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
 const nested = (depth: number): string => `${'['.repeat(depth)}${']'.repeat(depth)}`;

@@ -2,14 +2,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { joinDurably } from '../support/agents.ts';
-import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
-import { HostedPlane } from '../support/provider/hosted-plane.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { applicationsOf, untilConfirmed } from '../../support/mcp.ts';
+import { HostedPlane } from '../../support/provider/hosted-plane.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -1,10 +1,10 @@
 /** What `cotal history`, `skip` and `inbox --follow` say beside the posts is true, and their advice opens nothing. */
 import { expect, it } from 'vitest';
-import { addAgent } from '../../src/manager/embed.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 
