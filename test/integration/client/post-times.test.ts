@@ -1,4 +1,4 @@
-/** A post keeps the time at which it was made. `cli/hosted-posts` has that of a hosted message, and `cli/posts/stock-posts` of another client. */
+/** A post keeps the time at which it was made. `cli/provider/hosted-posts` has that of a hosted message, and `cli/posts/stock-posts` of another client. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { offices } from '../../support/office.ts';
 

@@ -7,15 +7,15 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { linkFacts } from '../../src/launcher/doctor/link-fact.ts';
-import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
-import { Linked } from '../provider/support/linked.ts';
-import { type Cotal, cotalOf, type Running } from '../support/cli.ts';
-import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
-import { type Mesh, startMesh } from '../support/mesh.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until as untilIn } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { linkFacts } from '../../../src/launcher/doctor/link-fact.ts';
+import { addHostedWorkspace } from '../../../src/provider/server/serve.ts';
+import { Linked } from '../../provider/support/linked.ts';
+import { type Cotal, cotalOf, type Running } from '../../support/cli.ts';
+import { type InProcess, startInProcess } from '../../support/delivery/daemon.ts';
+import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until as untilIn } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

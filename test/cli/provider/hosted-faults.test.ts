@@ -2,16 +2,16 @@
 import { cpSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
-import { upTo } from '../provider/support/rows.ts';
-import { joinDurably } from '../support/agents.ts';
-import { HostedPlane } from '../support/provider/hosted-plane.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Runbook } from '../support/runbook.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
-import { runs } from '../support/workstation.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
+import { upTo } from '../../provider/support/rows.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { HostedPlane } from '../../support/provider/hosted-plane.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
+import { runs } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -3,20 +3,20 @@ import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { bridgedPost } from '../../src/domain/provider/bridge.ts';
-import { MIB } from '../../src/domain/sizes.ts';
-import { INLINE_BYTES } from '../../src/domain/wire/body.ts';
-import { carriedSize } from '../../src/domain/wire/entry.ts';
-import { randomId } from '../../src/provider/engine/engine.ts';
-import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
-import { joinDurably } from '../support/agents.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Runbook } from '../support/runbook.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
-import type { Running } from '../support/workstation.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { bridgedPost } from '../../../src/domain/provider/bridge.ts';
+import { MIB } from '../../../src/domain/sizes.ts';
+import { INLINE_BYTES } from '../../../src/domain/wire/body.ts';
+import { carriedSize } from '../../../src/domain/wire/entry.ts';
+import { randomId } from '../../../src/provider/engine/engine.ts';
+import { addHostedWorkspace } from '../../../src/provider/server/serve.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
+import type { Running } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -1,8 +1,8 @@
 import { join, resolve } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { HostedPlane } from '../support/provider/hosted-plane.ts';
-import { Runbook } from '../support/runbook.ts';
-import { Workstation } from '../support/workstation.ts';
+import { HostedPlane } from '../../support/provider/hosted-plane.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 it('D1 cannot import its export of a long message, but the manual’s commands serve it, with the key that replaced the first', async () => {
   const ws = new Workstation({ CI: 'true', WRANGLER_SEND_METRICS: 'false', CLOUDFLARE_CF_FETCH_ENABLED: 'false' });
