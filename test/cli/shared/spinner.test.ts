@@ -7,7 +7,7 @@ it.each([
 ])(
   '%s leaves the cursor at the start of its line, so that the output of a child process replaces it',
   (_, done, bar) => {
-    const module = new URL('../../src/cli/shared/progress.ts', import.meta.url).href;
+    const module = new URL('../../../src/cli/shared/progress.ts', import.meta.url).href;
     const script = `process.stderr.isTTY = true; new (await import('${module}')).Progress().say('starting', ${done});`;
     const args = ['--input-type=module', '--eval', script];
     const { stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });

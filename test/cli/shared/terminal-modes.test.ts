@@ -2,10 +2,10 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
-import { addAgent } from '../../src/manager/embed.ts';
-import { COTAL } from '../support/cli.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { install } from '../support/sessions.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { COTAL } from '../../support/cli.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { install } from '../../support/sessions.ts';
 
 const mesh = new RunningMesh();
 const { ws } = mesh;

@@ -2,13 +2,13 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type Agent, type PostRequest, textOf } from '../../src/client/client.ts';
-import { addAgent, grantAgent } from '../../src/manager/embed.ts';
-import { joinDurably, readAll, untilHandedOff } from '../support/agents.ts';
-import { commandLinesIn } from '../support/command-lines.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { type Agent, type PostRequest, textOf } from '../../../src/client/client.ts';
+import { addAgent, grantAgent } from '../../../src/manager/embed.ts';
+import { joinDurably, readAll, untilHandedOff } from '../../support/agents.ts';
+import { commandLinesIn } from '../../support/command-lines.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readMember } from '../../src/domain/names.ts';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { COTAL, type Cotal, cotalOf } from '../support/cli.ts';
-import { type Mesh, startMesh } from '../support/mesh.ts';
-import { reuseProcess } from '../support/reused-process.ts';
+import { readMember } from '../../../src/domain/names.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { COTAL, type Cotal, cotalOf } from '../../support/cli.ts';
+import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 
 reuseProcess();
 

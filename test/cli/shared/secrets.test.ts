@@ -7,9 +7,9 @@ import { copyFileSync, globSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import WebSocket from 'ws';
-import { readAddress, urlOf } from '../../src/inspector/address.ts';
-import { until } from '../support/until.ts';
-import { type Running, Workstation } from '../support/workstation.ts';
+import { readAddress, urlOf } from '../../../src/inspector/address.ts';
+import { until } from '../../support/until.ts';
+import { type Running, Workstation } from '../../support/workstation.ts';
 
 const ws = new Workstation({ COTAL_LOG_LEVEL: 'debug' }, { manager: true });
 const BODY = 'nobody but bob reads this body';

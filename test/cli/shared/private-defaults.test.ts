@@ -3,10 +3,10 @@ import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
-import { keepLosses, readLosses } from '../../src/launcher/rebuild/losses.ts';
-import { grantAgent } from '../../src/manager/embed.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { keepLosses, readLosses } from '../../../src/launcher/rebuild/losses.ts';
+import { grantAgent } from '../../../src/manager/embed.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

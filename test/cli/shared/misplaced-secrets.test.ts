@@ -2,12 +2,12 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { inspect } from 'node:util';
 import { beforeAll, expect, it } from 'vitest';
-import { Plane3Error } from '../../src/client/client.ts';
-import { shownName, shownText } from '../../src/domain/inspector/show.ts';
-import { readCreds } from '../../src/manager/embed.ts';
-import { newToken } from '../../src/provider/engine/keys.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { Plane3Error } from '../../../src/client/client.ts';
+import { shownName, shownText } from '../../../src/domain/inspector/show.ts';
+import { readCreds } from '../../../src/manager/embed.ts';
+import { newToken } from '../../../src/provider/engine/keys.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

@@ -1,8 +1,8 @@
 /** A huge input gets a short answer. */
 import { expect, it } from 'vitest';
-import { Plane3Error } from '../../src/client/client.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { Plane3Error } from '../../../src/client/client.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
 const { rawApplication } = applicationsOf(mesh);
