@@ -83,7 +83,7 @@ export const groups: readonly Group[] = [
   { name: 'browser', long: true, bundled: true, needs: [chromium, programs('cc')], files: ['browser/**/*'] },
   { name: 'relay', long: true, bundled: true, needs: [relayBrokers], files: ['provider/relay/**/*'] },
   { name: 'portable', long: true, bundled: true, needs: [programs('ps', 'lsof')], files: ['cli/mesh/portable'] },
-  { name: 'shells', long: true, bundled: true, needs: [programs('tmux', 'zsh', 'fish')], files: ['cli/completion'] },
+  { name: 'shells', long: true, bundled: true, needs: [programs('tmux', 'zsh', 'fish')], files: ['cli/tools/completion'] },
   {
     name: 'installs',
     long: true,
@@ -142,7 +142,7 @@ export const groups: readonly Group[] = [
     bundled: true,
     mocks: true,
     files: [
-      'cli/{agents/ask-retirement,kept-posts,torture-flags}',
+      'cli/{agents/ask-retirement,kept-posts,tools/torture-flags}',
       'integration/{daemon/stop-handover,provider/link-settings}',
     ],
   },

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 const SHELLS = [
   { shell: 'bash', flags: ['--norc'], load: 'eval "$(cat ~/script)"' },

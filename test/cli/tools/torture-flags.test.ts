@@ -4,16 +4,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { define } from '../../src/cli/tools/torture.ts';
-import { judge } from '../../src/torture/checker/verdict.ts';
-import { whyNoDisk } from '../../src/torture/disk.ts';
-import { plantFile } from '../../src/torture/plants.ts';
-import { LEASE_TTL_MS, run } from '../../src/torture/run.ts';
-import { needsDisk, scriptOf } from '../../src/torture/schedule.ts';
-import { cotalInProcess } from '../support/cli-in-process.ts';
+import { define } from '../../../src/cli/tools/torture.ts';
+import { judge } from '../../../src/torture/checker/verdict.ts';
+import { whyNoDisk } from '../../../src/torture/disk.ts';
+import { plantFile } from '../../../src/torture/plants.ts';
+import { LEASE_TTL_MS, run } from '../../../src/torture/run.ts';
+import { needsDisk, scriptOf } from '../../../src/torture/schedule.ts';
+import { cotalInProcess } from '../../support/cli-in-process.ts';
 
-vi.mock('../../src/torture/run.ts', () => ({ LEASE_TTL_MS: 6_000, run: vi.fn() }));
-vi.mock('../../src/torture/disk.ts', () => ({ whyNoDisk: vi.fn() }));
+vi.mock('../../../src/torture/run.ts', () => ({ LEASE_TTL_MS: 6_000, run: vi.fn() }));
+vi.mock('../../../src/torture/disk.ts', () => ({ whyNoDisk: vi.fn() }));
 
 /** Each run takes 25 s of simulated time, and fails as one that did not come to its end. */
 async function tortured(flags: string) {
