@@ -58,7 +58,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git')],
     files: [
       '**/cluster',
-      'cli/{adoption,backup,elections,forgery-nodes,outrun-nodes}',
+      'cli/{adoption,backup/backup,elections,forgery-nodes,outrun-nodes}',
       'integration/daemon/late-commit',
       'integration/nats/replicas',
     ],
@@ -114,7 +114,7 @@ export const groups: readonly Group[] = [
       'integration/{reader/access,nats/kept-rows,auth/wider-subscriptions}',
       // The real store: every port that stores or removes entries, a backup, and a store that has gone back.
       'integration/{nats/store-contract,nats/hosted-entries,nats/duplicate-ids,client/rolled-back}',
-      'cli/restore-story',
+      'cli/backup/restore-story',
       // Data beyond each limit that splits a read or a write, whole and damaged.
       'integration/nats/{size-limits,damaged-copies,deleted-last}',
       // "Where it runs".

@@ -2,10 +2,10 @@
 import { globSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { connectAgent, textOf } from '../../src/client/client.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent, textOf } from '../../../src/client/client.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

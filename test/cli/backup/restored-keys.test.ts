@@ -1,9 +1,9 @@
 /** A backup cannot know which credentials were revoked after it, so a restore accepts only those of its workspace. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, it } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 const ws = new Workstation();

@@ -2,8 +2,8 @@
 import { globSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { filesMatching } from '../support/scan.ts';
-import { Workstation } from '../support/workstation.ts';
+import { filesMatching } from '../../support/scan.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 const ws = new Workstation();
 const UP = 'cotal up --detach --port 0 --no-manager';
