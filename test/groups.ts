@@ -44,7 +44,7 @@ export const groups: readonly Group[] = [
     bundled: true,
     needs: [disks],
     files: [
-      'cli/{flood,full-disk,full-node,posts/full-output,power-cut}',
+      'cli/{flood,full-disk,cluster/full-node,posts/full-output,power-cut}',
       'integration/launcher/disks',
       'integration/nats/small-disk',
       'scripts/bootstrap',
@@ -58,7 +58,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git')],
     files: [
       '**/cluster',
-      'cli/{adoption,backup/backup,elections,forgery-nodes,outrun-nodes}',
+      'cli/{cluster/adoption,backup/backup,cluster/elections,cluster/forgery-nodes,cluster/outrun-nodes}',
       'integration/daemon/late-commit',
       'integration/nats/replicas',
     ],

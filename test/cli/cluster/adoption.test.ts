@@ -2,20 +2,20 @@
 import { copyFileSync, cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
-import { ledgerKey, ledgerSchema } from '../../src/domain/manager/auth-rows.ts';
-import { writeStandby } from '../../src/launcher/cluster/handout.ts';
-import { addAgent, grantAgent, openWorkstation } from '../../src/manager/embed.ts';
-import { readCreds } from '../../src/services/credential.ts';
-import { readSettings } from '../../src/services/local/broker/saved-settings.ts';
-import { authorityPath } from '../../src/services/local/keys/certificates.ts';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
-import { joinDurably } from '../support/agents.ts';
-import { startNodes, type TestNode } from '../support/nodes.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Runbook } from '../support/runbook.ts';
-import { until } from '../support/until.ts';
-import { type Ran, type Running, Workstation } from '../support/workstation.ts';
+import { type Agent, connectAgent, textOf } from '../../../src/client/client.ts';
+import { ledgerKey, ledgerSchema } from '../../../src/domain/manager/auth-rows.ts';
+import { writeStandby } from '../../../src/launcher/cluster/handout.ts';
+import { addAgent, grantAgent, openWorkstation } from '../../../src/manager/embed.ts';
+import { readCreds } from '../../../src/services/credential.ts';
+import { readSettings } from '../../../src/services/local/broker/saved-settings.ts';
+import { authorityPath } from '../../../src/services/local/keys/certificates.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { startNodes, type TestNode } from '../../support/nodes.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { until } from '../../support/until.ts';
+import { type Ran, type Running, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -1,9 +1,9 @@
 /** Commands whose every step meets an election. The tests build on each other. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { startElecting } from '../support/electing.ts';
-import { startNodes } from '../support/nodes.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Workstation } from '../support/workstation.ts';
+import { startElecting } from '../../support/electing.ts';
+import { startNodes } from '../../support/nodes.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

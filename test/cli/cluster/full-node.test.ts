@@ -4,13 +4,13 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { connectAgent, textOf } from '../../src/client/client.ts';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
-import { nodeAt } from '../support/nodes.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Runbook } from '../support/runbook.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent, textOf } from '../../../src/client/client.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
+import { nodeAt } from '../../support/nodes.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

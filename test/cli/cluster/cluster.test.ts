@@ -2,22 +2,22 @@
 import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
-import { KnownServers } from '../../src/domain/daemon/known-servers.ts';
-import { confirmLoss } from '../../src/launcher/cluster/leaders.ts';
-import { lossesPath } from '../../src/launcher/rebuild/losses.ts';
-import { readSettings, trustOf } from '../../src/services/local/broker/saved-settings.ts';
-import { accountsOf, spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { nodeCertificate } from '../../src/services/local/keys/certificates.ts';
-import { fsStore } from '../../src/services/local/keys/fs-store.ts';
-import { Sweeper } from '../../src/services/nats/system/sweep.ts';
-import { Tally } from '../../src/services/tally.ts';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
-import { nodeAt, startNodes, type TestNode } from '../support/nodes.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Runbook } from '../support/runbook.ts';
-import { until } from '../support/until.ts';
-import { type Ran, Workstation } from '../support/workstation.ts';
+import { type Agent, connectAgent, textOf } from '../../../src/client/client.ts';
+import { KnownServers } from '../../../src/domain/daemon/known-servers.ts';
+import { confirmLoss } from '../../../src/launcher/cluster/leaders.ts';
+import { lossesPath } from '../../../src/launcher/rebuild/losses.ts';
+import { readSettings, trustOf } from '../../../src/services/local/broker/saved-settings.ts';
+import { accountsOf, spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { nodeCertificate } from '../../../src/services/local/keys/certificates.ts';
+import { fsStore } from '../../../src/services/local/keys/fs-store.ts';
+import { Sweeper } from '../../../src/services/nats/system/sweep.ts';
+import { Tally } from '../../../src/services/tally.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
+import { nodeAt, startNodes, type TestNode } from '../../support/nodes.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { until } from '../../support/until.ts';
+import { type Ran, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { bodyOf, postRaw, subjectOf } from '../support/forger.ts';
-import { startNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { bodyOf, postRaw, subjectOf } from '../../support/forger.ts';
+import { startNodes } from '../../support/nodes.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 it('a live post that another node shows under bob’s subject is neither read nor taken for his answer', async () => {
   const ws = new Workstation();

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { startNodes } from '../support/nodes.ts';
-import { outrunsThroughKills } from '../support/outrun.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { startNodes } from '../../support/nodes.ts';
+import { outrunsThroughKills } from '../../support/outrun.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 it('on three nodes every acknowledged post arrives, though daemon and manager are killed during a burst', async () => {
   const ws = new Workstation({ COTAL_MANAGER_HISTORY_SLACK: '80' }, { manager: true });
