@@ -44,7 +44,7 @@ export const groups: readonly Group[] = [
     bundled: true,
     needs: [disks],
     files: [
-      'cli/{flood,full-disk,cluster/full-node,posts/full-output,power-cut}',
+      'cli/{flood,full-disk,cluster/full-node,posts/full-output,damage/power-cut}',
       'integration/launcher/disks',
       'integration/nats/small-disk',
       'scripts/bootstrap',
@@ -142,7 +142,7 @@ export const groups: readonly Group[] = [
     bundled: true,
     mocks: true,
     files: [
-      'cli/{agents/ask-retirement,kept-posts,tools/torture-flags}',
+      'cli/{agents/ask-retirement,damage/kept-posts,tools/torture-flags}',
       'integration/{daemon/stop-handover,provider/link-settings}',
     ],
   },

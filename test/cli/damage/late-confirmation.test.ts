@@ -1,11 +1,11 @@
 /** A new DLV assigns its sequences again, and the broker knows the copy of a confirmation only by its sequence. */
 import { jetstreamManager } from '@nats-io/jetstream';
 import { expect, it, onTestFinished } from 'vitest';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { joinDurably, readAll, textOf, untilHandedOff } from '../support/agents.ts';
-import { connectAsAnybody } from '../support/lease-history.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh();
 const restarted = new RunningMesh();

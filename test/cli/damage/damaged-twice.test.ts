@@ -2,9 +2,9 @@
 import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { checksumFor } from '../../src/services/local/broker/store-files/checksum.ts';
-import { tombstone } from '../../src/services/local/broker/store-files/record.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { checksumFor } from '../../../src/services/local/broker/store-files/checksum.ts';
+import { tombstone } from '../../../src/services/local/broker/store-files/record.ts';
 import {
   as,
   awaitPending,
@@ -24,11 +24,11 @@ import {
   up,
   useDamagedWorkspace,
   ws,
-} from '../support/damaged-workspace.ts';
-import { giveJobs, jobsOf, numbered } from '../support/finished-jobs.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { blocksOf, findDamage, flipBit, recordsOf } from '../support/store-files.ts';
-import { until } from '../support/until.ts';
+} from '../../support/damaged-workspace.ts';
+import { giveJobs, jobsOf, numbered } from '../../support/finished-jobs.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { blocksOf, findDamage, flipBit, recordsOf } from '../../support/store-files.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 useDamagedWorkspace();
@@ -402,7 +402,7 @@ it("the history comes again if lanes is lost together with the writer's consumer
 
 /** Runs an `up` that kills itself. */
 async function killedUp(preload: string, variables: Record<string, string>): Promise<void> {
-  const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../support', preload)}`;
+  const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../../support', preload)}`;
   const ran = await ws.run(UP.split(' '), { env: { NODE_OPTIONS, KILL_WITH: 'SIGKILL', ...variables } });
   expect([variables, ran.code]).toEqual([variables, null]);
 }

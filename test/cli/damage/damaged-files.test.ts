@@ -2,9 +2,9 @@
 import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { connectAgent, textOf } from '../../src/client/client.ts';
-import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
-import { processRecord } from '../../src/services/local/processes/process-record.ts';
+import { connectAgent, textOf } from '../../../src/client/client.ts';
+import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
+import { processRecord } from '../../../src/services/local/processes/process-record.ts';
 import {
   ACL,
   as,
@@ -25,12 +25,12 @@ import {
   up,
   useDamagedWorkspace,
   ws,
-} from '../support/damaged-workspace.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Runbook } from '../support/runbook.ts';
-import { blocksOf, flipBit, recordsOf } from '../support/store-files.ts';
-import { until } from '../support/until.ts';
-import { runs } from '../support/workstation.ts';
+} from '../../support/damaged-workspace.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { blocksOf, flipBit, recordsOf } from '../../support/store-files.ts';
+import { until } from '../../support/until.ts';
+import { runs } from '../../support/workstation.ts';
 
 reuseProcess();
 useDamagedWorkspace();
@@ -296,7 +296,7 @@ it('a space with an unfinished restore is left out', async () => {
   rmSync(ws.file(''), { recursive: true });
   await cotal(`restore ${join(ws.folder, 'other.backup')}`);
   // Killed after the streams are loaded, and before the restore has ended.
-  const preload = join(import.meta.dirname, '../support/kill-in-restore.cjs');
+  const preload = join(import.meta.dirname, '../../support/kill-in-restore.cjs');
   await ws.run([...UP.split(' '), '--space', 'other'], {
     env: { NODE_OPTIONS: `--require ${preload}`, KILL_AT: 'noted' },
   });
@@ -311,7 +311,7 @@ it('an up that is killed or interrupted at any step of the check loses nothing, 
   flipBit(ws.root, 'KV_cotal_members_main', '"pending"');
   flipBit(ws.root, 'KV_cotal_lanes_main', 'handedTo');
   flipBit(ws.root, ACL, NARROWED);
-  const preload = join(import.meta.dirname, '../support/kill-in-check.cjs');
+  const preload = join(import.meta.dirname, '../../support/kill-in-check.cjs');
   for (const [KILL_AFTER, KILL_WITH] of [
     ['losses.json$', 'SIGKILL'],
     ['damaged/.*/INBOX_main/msgs/.*blk$', 'SIGKILL'],

@@ -1,11 +1,11 @@
 /** A client holds a post while it is cut off, and no daemon can tell it whether the store is still the same. */
 import { expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { TcpProxy } from '../../src/torture/proxy.ts';
-import { joinDurably, untilHandedOff } from '../support/agents.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { TcpProxy } from '../../../src/torture/proxy.ts';
+import { joinDurably, untilHandedOff } from '../../support/agents.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -2,7 +2,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
+import { textOf } from '../../../src/client/client.ts';
 import {
   as,
   awaitFloor,
@@ -22,8 +22,8 @@ import {
   up,
   useDamagedWorkspace,
   ws,
-} from '../support/damaged-workspace.ts';
-import { giveJobs, jobsOf, numbered } from '../support/finished-jobs.ts';
+} from '../../support/damaged-workspace.ts';
+import { giveJobs, jobsOf, numbered } from '../../support/finished-jobs.ts';
 import {
   emptyWriter,
   keep,
@@ -33,11 +33,11 @@ import {
   RESUMED,
   startBroker,
   WRITER,
-} from '../support/older-parts.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { flipBit } from '../support/store-files.ts';
-import { until } from '../support/until.ts';
-import { runs } from '../support/workstation.ts';
+} from '../../support/older-parts.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { flipBit } from '../../support/store-files.ts';
+import { until } from '../../support/until.ts';
+import { runs } from '../../support/workstation.ts';
 
 reuseProcess();
 useDamagedWorkspace();
@@ -45,7 +45,7 @@ useDamagedWorkspace();
 const SHORT = 'the end of stream DLV_main';
 const SHORT_LOSS = new RegExp(`✗ store.lost .*${SHORT}`);
 const MAIN = '--space main';
-const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../support/kill-in-rebuild.cjs')}`;
+const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../../support/kill-in-rebuild.cjs')}`;
 const MOVES_WRITER = 'CONSUMER.(DELETE|RESET)';
 const BACKLOG = numbered('backlog', 9);
 

@@ -4,23 +4,23 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type JetStreamManager, jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
-import { partSubject } from '../../src/domain/wire/subjects.ts';
-import { backUp } from '../../src/launcher/backup/backup.ts';
-import type { Credential } from '../../src/services/credential.ts';
-import { findMesh } from '../../src/services/local/broker/mesh-registry.ts';
-import { meshKeys, spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { agentCredsPath } from '../../src/services/local/keys/mint.ts';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { takeSnapshot } from '../../src/services/nats/streams/snapshots.ts';
-import { connectAsAnybody } from '../support/lease-history.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { type Agent, connectAgent, textOf } from '../../../src/client/client.ts';
+import { partSubject } from '../../../src/domain/wire/subjects.ts';
+import { backUp } from '../../../src/launcher/backup/backup.ts';
+import type { Credential } from '../../../src/services/credential.ts';
+import { findMesh } from '../../../src/services/local/broker/mesh-registry.ts';
+import { meshKeys, spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { agentCredsPath } from '../../../src/services/local/keys/mint.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { takeSnapshot } from '../../../src/services/nats/streams/snapshots.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 
-vi.mock('../../src/services/nats/streams/snapshots.ts', { spy: true });
+vi.mock('../../../src/services/nats/streams/snapshots.ts', { spy: true });
 
 const ws = new Workstation({ COTAL_DELIVERY_REMOVAL_DELAY_MS: '1' }, { manager: true });
 const [place, channel, INBOX] = [{ root: ws.root, space: 'main' }, 'team.a', 'INBOX_main'];
@@ -112,7 +112,7 @@ it('a restored backup contains large posts and parked posts, also those parked o
   await take('bob', 2, 'park');
   await has('bob', 3);
   // Of what is stored after its start, a snapshot may have a part: here only the first of three moves.
-  const real = await vi.importActual('../../src/services/nats/streams/snapshots.ts');
+  const real = await vi.importActual('../../../src/services/nats/streams/snapshots.ts');
   vi.mocked(takeSnapshot).mockImplementationOnce(async (link, stream, keep) => {
     const [{ key }] = await parked();
     const { last_seq } = (await link.api.streams.info(INBOX)).state;

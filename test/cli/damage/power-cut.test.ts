@@ -3,15 +3,15 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { writeAtomic } from '../../src/services/local/workspace/files.ts';
-import { Disk } from '../../src/torture/disk.ts';
-import { powerUp } from '../support/power.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { findDamage } from '../support/store-files.ts';
-import { busyStore } from '../support/store-load.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { writeAtomic } from '../../../src/services/local/workspace/files.ts';
+import { Disk } from '../../../src/torture/disk.ts';
+import { powerUp } from '../../support/power.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { findDamage } from '../../support/store-files.ts';
+import { busyStore } from '../../support/store-load.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

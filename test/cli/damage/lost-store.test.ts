@@ -5,22 +5,22 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { type Agent, connectAgent } from '../../src/client/client.ts';
-import { numbers } from '../../src/domain/daemon/numbers.ts';
-import { standingConsumers, streamLayouts } from '../../src/domain/wire/layout.ts';
-import { factsOf } from '../../src/launcher/doctor/facts.ts';
-import { keepLosses, readLosses } from '../../src/launcher/rebuild/losses.ts';
-import { stopOf } from '../../src/launcher/stopper.ts';
-import { createUp } from '../../src/launcher/up.ts';
-import { findMesh } from '../../src/services/local/broker/mesh-registry.ts';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { answerLiveness } from '../../src/services/nats/rails/liveness.ts';
-import { TestJournal } from '../support/delivery/daemon.ts';
-import { finishJobs, jobsOf } from '../support/finished-jobs.ts';
-import { connectAsAnybody } from '../support/lease-history.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { until } from '../support/until.ts';
-import { type Ran, Workstation } from '../support/workstation.ts';
+import { type Agent, connectAgent } from '../../../src/client/client.ts';
+import { numbers } from '../../../src/domain/daemon/numbers.ts';
+import { standingConsumers, streamLayouts } from '../../../src/domain/wire/layout.ts';
+import { factsOf } from '../../../src/launcher/doctor/facts.ts';
+import { keepLosses, readLosses } from '../../../src/launcher/rebuild/losses.ts';
+import { stopOf } from '../../../src/launcher/stopper.ts';
+import { createUp } from '../../../src/launcher/up.ts';
+import { findMesh } from '../../../src/services/local/broker/mesh-registry.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { answerLiveness } from '../../../src/services/nats/rails/liveness.ts';
+import { TestJournal } from '../../support/delivery/daemon.ts';
+import { finishJobs, jobsOf } from '../../support/finished-jobs.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { until } from '../../support/until.ts';
+import { type Ran, Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 
