@@ -44,7 +44,7 @@ export const groups: readonly Group[] = [
     bundled: true,
     needs: [disks],
     files: [
-      'cli/{flood,full-disk,cluster/full-node,posts/full-output,damage/power-cut}',
+      'cli/{store/flood,store/full-disk,cluster/full-node,posts/full-output,damage/power-cut}',
       'integration/launcher/disks',
       'integration/nats/small-disk',
       'scripts/bootstrap',

@@ -1,10 +1,10 @@
 /** The kept outcomes of one job leave a small store room for other work. */
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, hasPending, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, hasPending, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 const mesh = new RunningMesh(['--history', '2', '--max-store', '16M'], {}, { manager: true });

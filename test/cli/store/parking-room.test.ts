@@ -1,15 +1,15 @@
 /** Parks and retries at `--max-store`. Each parked post has a body of its own. */
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { MIB } from '../../src/domain/sizes.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/storage-connection.ts';
-import { readStoreSize } from '../../src/services/storage/store-size.ts';
-import { firstWords, upTo } from '../support/flood.ts';
-import { setMaxStore } from '../support/max-store.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { MIB } from '../../../src/domain/sizes.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../../src/services/storage/storage-connection.ts';
+import { readStoreSize } from '../../../src/services/storage/store-size.ts';
+import { firstWords, upTo } from '../../support/flood.ts';
+import { setMaxStore } from '../../support/max-store.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh(['--max-store', '24M']);
 const { ws } = mesh;

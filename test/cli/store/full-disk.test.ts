@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { reuseProcess } from '../support/reused-process.ts';
-import { blocksOf, flipBit } from '../support/store-files.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { blocksOf, flipBit } from '../../support/store-files.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

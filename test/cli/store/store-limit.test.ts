@@ -1,15 +1,15 @@
 /** `--max-store` and `--retain`, with the manager's part in this process. */
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { MIB } from '../../src/domain/sizes.ts';
-import { historyIn } from '../../src/domain/storage/history-limit.ts';
-import { keepStoreLimit } from '../../src/manager/embed.ts';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/storage-connection.ts';
-import { StoreLimit } from '../../src/services/storage/store-limit.ts';
-import { firstWords, flood, upTo } from '../support/flood.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { MIB } from '../../../src/domain/sizes.ts';
+import { historyIn } from '../../../src/domain/storage/history-limit.ts';
+import { keepStoreLimit } from '../../../src/manager/embed.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../../src/services/storage/storage-connection.ts';
+import { StoreLimit } from '../../../src/services/storage/store-limit.ts';
+import { firstWords, flood, upTo } from '../../support/flood.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

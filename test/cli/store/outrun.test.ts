@@ -2,12 +2,12 @@
 import { readFileSync } from 'node:fs';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import { expect, it, onTestFinished } from 'vitest';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
-import { upTo } from '../support/flood.ts';
-import { burst, outrunsThroughKills, receives, withStreams } from '../support/outrun.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
+import { upTo } from '../../support/flood.ts';
+import { burst, outrunsThroughKills, receives, withStreams } from '../../support/outrun.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

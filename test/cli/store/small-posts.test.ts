@@ -5,15 +5,15 @@
 import { readFileSync } from 'node:fs';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import { expect, it, onTestFinished } from 'vitest';
-import { MIB } from '../../src/domain/sizes.ts';
-import { keepStoreLimit } from '../../src/manager/embed.ts';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/storage-connection.ts';
-import { StoreLimit } from '../../src/services/storage/store-limit.ts';
-import { writerBacklog } from '../../src/services/storage/store-size.ts';
-import { firstWords, upTo } from '../support/flood.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { MIB } from '../../../src/domain/sizes.ts';
+import { keepStoreLimit } from '../../../src/manager/embed.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../../src/services/storage/storage-connection.ts';
+import { StoreLimit } from '../../../src/services/storage/store-limit.ts';
+import { writerBacklog } from '../../../src/services/storage/store-size.ts';
+import { firstWords, upTo } from '../../support/flood.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const LIMIT = 4 * MIB;
 const mesh = new RunningMesh(['--max-store', '4M']);

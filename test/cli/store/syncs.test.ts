@@ -3,12 +3,12 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { connectAgent, textOf } from '../../src/client/client.ts';
-import { credsText } from '../../src/services/credential.ts';
-import { readAll, untilHandedOff } from '../support/agents.ts';
-import { hasMark } from '../support/delivery/store.ts';
-import { deliverySuite } from '../support/delivery/suite.ts';
-import { until } from '../support/until.ts';
+import { connectAgent, textOf } from '../../../src/client/client.ts';
+import { credsText } from '../../../src/services/credential.ts';
+import { readAll, untilHandedOff } from '../../support/agents.ts';
+import { hasMark } from '../../support/delivery/store.ts';
+import { deliverySuite } from '../../support/delivery/suite.ts';
+import { until } from '../../support/until.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'plane3-syncs-'));
 const LOG = join(folder, 'synced');

@@ -1,11 +1,11 @@
 /** `cotal usage` and `cotal purge`, judged by what members get afterwards. */
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { untilHandedOff } from '../support/agents.ts';
-import { firstWords } from '../support/flood.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { firstWords } from '../../support/flood.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

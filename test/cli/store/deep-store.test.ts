@@ -2,12 +2,12 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
-import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
-import { readAll } from '../support/agents.ts';
-import { range } from '../support/reader.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { addHostedWorkspace } from '../../../src/provider/server/serve.ts';
+import { readAll } from '../../support/agents.ts';
+import { range } from '../../support/reader.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -1,12 +1,12 @@
 /** What `--retain` has removed is said by every read that reaches it. The manager's part runs in this process. */
 import { expect, it, vi } from 'vitest';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/storage-connection.ts';
-import { StoreLimit } from '../../src/services/storage/store-limit.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../../src/services/storage/storage-connection.ts';
+import { StoreLimit } from '../../../src/services/storage/store-limit.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -2,18 +2,18 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { commandsOf } from '../../src/launcher/doctor/mesh-commands.ts';
-import { judgeRoom, roomAdvice } from '../../src/launcher/doctor/room-fact.ts';
-import { keepStoreLimit } from '../../src/manager/embed.ts';
-import { logPath } from '../../src/services/local/processes/process-record.ts';
-import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/storage-connection.ts';
-import { StoreLimit } from '../../src/services/storage/store-limit.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { MemoryJournal } from '../support/memory/journal.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { commandsOf } from '../../../src/launcher/doctor/mesh-commands.ts';
+import { judgeRoom, roomAdvice } from '../../../src/launcher/doctor/room-fact.ts';
+import { keepStoreLimit } from '../../../src/manager/embed.ts';
+import { logPath } from '../../../src/services/local/processes/process-record.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../../src/services/storage/storage-connection.ts';
+import { StoreLimit } from '../../../src/services/storage/store-limit.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { MemoryJournal } from '../../support/memory/journal.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -4,15 +4,15 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, statfsSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { MIB } from '../../src/domain/sizes.ts';
-import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
-import { joinDurably } from '../support/agents.ts';
-import { firstWords, flood, upTo } from '../support/flood.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { Runbook } from '../support/runbook.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { MIB } from '../../../src/domain/sizes.ts';
+import { addAgent, openWorkstation } from '../../../src/manager/embed.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { firstWords, flood, upTo } from '../../support/flood.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { Runbook } from '../../support/runbook.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 reuseProcess();
 

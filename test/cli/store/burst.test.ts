@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import { expect, it, onTestFinished } from 'vitest';
-import { upTo } from '../support/flood.ts';
-import { setMaxStore } from '../support/max-store.ts';
-import { withStreams } from '../support/outrun.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { upTo } from '../../support/flood.ts';
+import { setMaxStore } from '../../support/max-store.ts';
+import { withStreams } from '../../support/outrun.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh(['--max-store', '50M'], {}, { manager: true });
 
