@@ -1,13 +1,13 @@
 /** A request that passes through several agents is one piece of work. All workers have the default options. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { NotNowError, ParkNowError, textOf } from '../../src/client/client.ts';
-import { joinDurably } from '../support/agents.ts';
-import { expireDeliveries } from '../support/redelivery.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, endless, hasOutcome, hasParked, hasPending, passTo, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { NotNowError, ParkNowError, textOf } from '../../../src/client/client.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { expireDeliveries } from '../../support/redelivery.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, endless, hasOutcome, hasParked, hasPending, passTo, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

@@ -2,14 +2,14 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { joinDurably, untilHandedOff } from '../support/agents.ts';
-import { postAgain } from '../support/forgotten-id.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { hasParked, hasPending, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { joinDurably, untilHandedOff } from '../../support/agents.ts';
+import { postAgain } from '../../support/forgotten-id.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { hasParked, hasPending, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 const mesh = new RunningMesh(['--history', '20']);

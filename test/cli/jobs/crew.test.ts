@@ -1,12 +1,12 @@
 /** A planner, two coders and a reviewer go through 40 jobs, while workers and the daemon are stopped and killed. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { untilConfirmed } from '../support/mcp.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
-import { SCALED } from '../support/workstation.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { untilConfirmed } from '../../support/mcp.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
+import { SCALED } from '../../support/workstation.ts';
 
 const { COTAL_DELIVERY_BROKER_GONE_MS: _, ...shortLease } = SCALED;
 const mesh = new RunningMesh([], shortLease);

@@ -1,13 +1,13 @@
 /** Jobs for the operator: the list of requests, a wide tree, requests that no cancel ends, who reads, and what runs. */
 import { expect, it } from 'vitest';
-import { ParkNowError, textOf } from '../../src/client/client.ts';
-import { joinDurably } from '../support/agents.ts';
-import { commandLinesIn } from '../support/command-lines.ts';
-import { jobsOf } from '../support/jobs.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, endless, hasOutcome, hasParked, hasPending, passTo, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { ParkNowError, textOf } from '../../../src/client/client.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { commandLinesIn } from '../../support/command-lines.ts';
+import { jobsOf } from '../../support/jobs.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, endless, hasOutcome, hasParked, hasPending, passTo, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 const mesh = new RunningMesh(['--http', '0']);

@@ -1,12 +1,12 @@
 /** A request beside others, and with agents that are no library workers. */
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { applicationsOf, texts } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { hasPending } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { applicationsOf, texts } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { hasPending } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

@@ -3,12 +3,12 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { inspect as print } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { NotNowError, textOf } from '../../src/client/client.ts';
-import { joinDurably } from '../support/agents.ts';
-import { TestJournal } from '../support/delivery/daemon.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { offices } from '../support/office.ts';
-import { until } from '../support/until.ts';
+import { NotNowError, textOf } from '../../../src/client/client.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { TestJournal } from '../../support/delivery/daemon.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { offices } from '../../support/office.ts';
+import { until } from '../../support/until.ts';
 
 const SECRET = 'confidential note';
 const meshJournal = new TestJournal();

@@ -1,14 +1,14 @@
 /** No wake of a waiting job is lost, whichever process dies, and the daemon finds what no post announces. */
 import { globSync, readFileSync, rmSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { ParkNowError, textOf } from '../../src/client/client.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, hasParked, hasPending, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
-import { answer, approvedBy, isWaiting, questionsOf, SUSPEND } from '../support/waiting-jobs.ts';
-import { runs } from '../support/workstation.ts';
+import { ParkNowError, textOf } from '../../../src/client/client.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, hasParked, hasPending, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
+import { answer, approvedBy, isWaiting, questionsOf, SUSPEND } from '../../support/waiting-jobs.ts';
+import { runs } from '../../support/workstation.ts';
 
 reuseProcess();
 /** A successor waits for the lease of a killed daemon, so the lease is short. */

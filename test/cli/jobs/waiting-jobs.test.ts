@@ -2,14 +2,14 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { ParkNowError, textOf } from '../../src/client/client.ts';
-import { processesOf, signalled } from '../../src/connectors/work/session.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, hasOutcome, hasParked, hasPending, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
-import { answer, approvedBy, isWaiting, questionsOf, SUSPEND } from '../support/waiting-jobs.ts';
-import { runs } from '../support/workstation.ts';
+import { ParkNowError, textOf } from '../../../src/client/client.ts';
+import { processesOf, signalled } from '../../../src/connectors/work/session.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, hasOutcome, hasParked, hasPending, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
+import { answer, approvedBy, isWaiting, questionsOf, SUSPEND } from '../../support/waiting-jobs.ts';
+import { runs } from '../../support/workstation.ts';
 
 reuseProcess();
 /** Without a periodic survey, only the answer itself can wake a job. */

@@ -1,13 +1,13 @@
 /** The sender of a job hears of each parking once. */
 import { createHash } from 'node:crypto';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ParkNowError, textOf } from '../../src/client/client.ts';
-import { Daemon } from '../../src/client/daemon.ts';
-import { markOf } from '../../src/domain/client/direct.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, hasParked, hasPending, passTo, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { ParkNowError, textOf } from '../../../src/client/client.ts';
+import { Daemon } from '../../../src/client/daemon.ts';
+import { markOf } from '../../../src/domain/client/direct.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, hasParked, hasPending, passTo, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -4,11 +4,11 @@ import { AIMessage } from '@langchain/core/messages';
 import { FakeListChatModel } from '@langchain/core/utils/testing';
 import { END, MemorySaver, MessagesAnnotation, START, StateGraph } from '@langchain/langgraph';
 import { expect, it } from 'vitest';
-import { NotNowError, ParkNowError, textOf } from '../../src/client/client.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, hasParked, hasPending, passTo, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { NotNowError, ParkNowError, textOf } from '../../../src/client/client.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, hasParked, hasPending, passTo, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 /** Without a manager the broker evicts at once, so no agent here sends more posts at a time. */

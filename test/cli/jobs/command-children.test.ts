@@ -2,13 +2,13 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { COTAL } from '../support/cli.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { echo, endless, hasOutcome, hasPending, teamsOn } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { COTAL } from '../../support/cli.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { echo, endless, hasOutcome, hasPending, teamsOn } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();
