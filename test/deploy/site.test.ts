@@ -105,7 +105,7 @@ it('a healthy site fires no alert; a job without a worker fires one, and every q
   expect(await query('ALERTS{alertstate="firing"}')).toMatchObject([{ metric: { agent: 'local.bob' } }]);
   const { panels } = JSON.parse(readFileSync('deploy/grafana.json', 'utf8'));
   for (const { expr } of panels.flatMap(({ targets }) => targets)) {
-    // Only a stalled worker gives it a value, as in cli/stalled.
+    // Only a stalled worker gives it a value, as in cli/work/stalled.
     if (expr.includes('plane3_stalled_worker_seconds')) continue;
     // The next test parks a post.
     if (/plane3_agent_(parked_posts|waiting_jobs)/.test(expr)) continue;

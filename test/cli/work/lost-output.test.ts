@@ -1,9 +1,9 @@
 /** A job that has come ten times is parked only if a stop cuts its run short. */
 import { once } from 'node:events';
 import { expect, it } from 'vitest';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { teamsOn } from '../support/teams.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { teamsOn } from '../../support/teams.ts';
 
 reuseProcess();
 const mesh = new RunningMesh([]);

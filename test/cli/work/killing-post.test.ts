@@ -3,16 +3,16 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { agentCredsPath } from '../../src/services/local/keys/mint.ts';
-import { offices } from '../support/office.ts';
-import { expireDeliveries } from '../support/redelivery.ts';
-import { until } from '../support/until.ts';
+import { agentCredsPath } from '../../../src/services/local/keys/mint.ts';
+import { offices } from '../../support/office.ts';
+import { expireDeliveries } from '../../support/redelivery.ts';
+import { until } from '../../support/until.ts';
 
 const { office, cotal, mesh } = offices();
 const said = async (...words: string[]) => (await cotal(words).ended).stdout;
 
 function handler(name: string) {
-  const program = join(import.meta.dirname, '../support/fragile-worker.ts');
+  const program = join(import.meta.dirname, '../../support/fragile-worker.ts');
   const args = ['--conditions=plane3-source', program, mesh().url, agentCredsPath(mesh(), `local.${name}`)];
   const child = spawn(process.execPath, args, { stdio: 'ignore' });
   onTestFinished(() => void child.kill('SIGKILL'));

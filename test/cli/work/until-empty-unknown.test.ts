@@ -2,12 +2,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { atHand, connectAllowed } from '../../bench/space.ts';
-import { railSubjects } from '../../src/domain/wire/subjects.ts';
-import { type Cotal, cotalOf } from '../support/cli.ts';
-import { startInProcess } from '../support/delivery/daemon.ts';
-import { type Mesh, startMesh } from '../support/mesh.ts';
-import { until } from '../support/until.ts';
+import { atHand, connectAllowed } from '../../../bench/space.ts';
+import { railSubjects } from '../../../src/domain/wire/subjects.ts';
+import { type Cotal, cotalOf } from '../../support/cli.ts';
+import { startInProcess } from '../../support/delivery/daemon.ts';
+import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { until } from '../../support/until.ts';
 
 const ZERO = { pending: 0, handedOff: 0, oldestAgeMs: null, givenUp: 0 };
 let mesh: Mesh;

@@ -2,13 +2,13 @@
 import { once } from 'node:events';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createActor, createMachine, fromPromise, sendParent, toPromise } from 'xstate';
-import { NotNowError, textOf } from '../../src/client/client.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { blocksOf } from '../support/examples.ts';
-import { MemoryJournal } from '../support/memory/journal.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { hasParked, hasPending } from '../support/teams.ts';
-import { until } from '../support/until.ts';
+import { NotNowError, textOf } from '../../../src/client/client.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { blocksOf } from '../../support/examples.ts';
+import { MemoryJournal } from '../../support/memory/journal.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { hasParked, hasPending } from '../../support/teams.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh();
 const AsyncFunction = (async () => {}).constructor;

@@ -1,10 +1,10 @@
 /** `cotal work --until-empty` on a running mesh. `until-empty-unknown` has the counts that prove nothing. */
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { blocksOf } from '../support/examples.ts';
-import { jobsOf } from '../support/jobs.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { blocksOf } from '../../support/examples.ts';
+import { jobsOf } from '../../support/jobs.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh();
 const { ws } = mesh;

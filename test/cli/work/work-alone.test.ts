@@ -2,15 +2,15 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { addAgent, keepStoreLimit } from '../../src/manager/embed.ts';
-import { joinDurably, untilHandedOff } from '../support/agents.ts';
-import { COTAL } from '../support/cli.ts';
-import { flood } from '../support/flood.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
-import { runs } from '../support/workstation.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { addAgent, keepStoreLimit } from '../../../src/manager/embed.ts';
+import { joinDurably, untilHandedOff } from '../../support/agents.ts';
+import { COTAL } from '../../support/cli.ts';
+import { flood } from '../../support/flood.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
+import { runs } from '../../support/workstation.ts';
 
 reuseProcess();
 

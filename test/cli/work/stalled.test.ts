@@ -1,10 +1,10 @@
 /** A worker that is connected and stands still shows in its log, and to the operator. */
 import { hostname } from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Receiver } from '../../src/client/reading/receiver.ts';
-import { jobsOf } from '../support/jobs.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { Receiver } from '../../../src/client/reading/receiver.ts';
+import { jobsOf } from '../../support/jobs.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh(['--http', '0']);
 const { all } = jobsOf(mesh);

@@ -2,14 +2,14 @@
 import { once } from 'node:events';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { beforeAll, expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { deliveryConsumer, streams } from '../../src/domain/wire/subjects.ts';
-import { addAgent, type IssuedAgent } from '../../src/manager/embed.ts';
-import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
-import { TestJournal } from '../support/delivery/daemon.ts';
-import { connectAsAnybody } from '../support/lease-history.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { deliveryConsumer, streams } from '../../../src/domain/wire/subjects.ts';
+import { addAgent, type IssuedAgent } from '../../../src/manager/embed.ts';
+import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { TestJournal } from '../../support/delivery/daemon.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh();
 const agents: Record<string, IssuedAgent> = {};

@@ -2,14 +2,14 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { replyOf } from '../../src/client/working/reply.ts';
-import { untilHandedOff } from '../support/agents.ts';
-import { commandLinesIn } from '../support/command-lines.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
-import { runs } from '../support/workstation.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { replyOf } from '../../../src/client/working/reply.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { commandLinesIn } from '../../support/command-lines.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
+import { runs } from '../../support/workstation.ts';
 
 reuseProcess();
 
