@@ -128,7 +128,7 @@ export const groups: readonly Group[] = [
       // A team that talks in channels.
       'cli/{posts/talk,posts/whom}',
       // Open sessions that ask each other.
-      'cli/session-story',
+      'cli/mcp/session-story',
       // The README's examples.
       'cli/readme',
       // What the last release stored.

@@ -1,16 +1,16 @@
 /** `cotal mcp --confirm explicit` as a woken model uses it: holds, `again`, the reply of `ask`, and loops. */
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Listener } from '../../src/connectors/listen/listener.ts';
-import { Conversation } from '../../src/connectors/session/conversation.ts';
-import { openHookSocket } from '../../src/connectors/session/hook-socket.ts';
-import { SessionNotices } from '../../src/connectors/session/notices.ts';
-import { writeSessionFile } from '../../src/connectors/session/session-file.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { startInProcess } from '../support/delivery/daemon.ts';
-import { listenAs } from '../support/listener.ts';
-import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { Listener } from '../../../src/connectors/listen/listener.ts';
+import { Conversation } from '../../../src/connectors/session/conversation.ts';
+import { openHookSocket } from '../../../src/connectors/session/hook-socket.ts';
+import { SessionNotices } from '../../../src/connectors/session/notices.ts';
+import { writeSessionFile } from '../../../src/connectors/session/session-file.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { startInProcess } from '../../support/delivery/daemon.ts';
+import { listenAs } from '../../support/listener.ts';
+import { applicationsOf, texts, untilConfirmed } from '../../support/mcp.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh();
 const { application, rawApplication } = applicationsOf(mesh);

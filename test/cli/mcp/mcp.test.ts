@@ -4,12 +4,12 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { grantAgent } from '../../src/manager/embed.ts';
-import { untilHandedOff } from '../support/agents.ts';
-import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { grantAgent } from '../../../src/manager/embed.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { applicationsOf, texts, untilConfirmed } from '../../support/mcp.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh(['--history', '10'], {
   COTAL_DELIVERY_LEASE_TTL_MS: '9000',

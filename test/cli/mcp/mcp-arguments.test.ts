@@ -1,9 +1,9 @@
 /** `cotal mcp` takes arguments in the forms in which applications send them. */
 import { expect, it } from 'vitest';
-import { addAgent } from '../../src/manager/embed.ts';
-import { untilHandedOff } from '../support/agents.ts';
-import { applicationsOf, texts } from '../support/mcp.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { applicationsOf, texts } from '../../support/mcp.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
 const { application } = applicationsOf(mesh);

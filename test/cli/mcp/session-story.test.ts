@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { blocksOf } from '../support/examples.ts';
-import { install, manualSession, STAND_IN, startLine } from '../support/sessions.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { blocksOf } from '../../support/examples.ts';
+import { install, manualSession, STAND_IN, startLine } from '../../support/sessions.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 it('two open sessions get what is for them: a post from before their start, and each other’s questions', async () => {
   const ws = new Workstation();

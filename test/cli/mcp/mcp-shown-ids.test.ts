@@ -1,13 +1,13 @@
 /** A name that MCP has shown leads back to its own post, or is refused. The model here only repeats what it was shown. */
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { exactId, spelledId } from '../../src/connectors/mcp/spelled-ids.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { untilHandedOff } from '../support/agents.ts';
-import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import '../support/seed.ts';
+import { exactId, spelledId } from '../../../src/connectors/mcp/spelled-ids.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { applicationsOf, untilConfirmed } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import '../../support/seed.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

@@ -2,12 +2,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import type { Answer } from '../../src/connectors/mcp/inbox-answer.ts';
-import { grantAgent } from '../../src/manager/embed.ts';
-import { untilHandedOff } from '../support/agents.ts';
-import { applicationsOf, texts } from '../support/mcp.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { textOf } from '../../../src/client/client.ts';
+import type { Answer } from '../../../src/connectors/mcp/inbox-answer.ts';
+import { grantAgent } from '../../../src/manager/embed.ts';
+import { untilHandedOff } from '../../support/agents.ts';
+import { applicationsOf, texts } from '../../support/mcp.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
 const { application, rawApplication } = applicationsOf(mesh);

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { addAgent } from '../../src/manager/embed.ts';
-import { Random } from '../../src/torture/random.ts';
-import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { Random } from '../../../src/torture/random.ts';
+import { applicationsOf, texts, untilConfirmed } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 

@@ -2,13 +2,13 @@
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { McpAsk } from '../../src/connectors/mcp/ask.ts';
-import { writeSessionFile } from '../../src/connectors/session/session-file.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { joinDurably } from '../support/agents.ts';
-import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { McpAsk } from '../../../src/connectors/mcp/ask.ts';
+import { writeSessionFile } from '../../../src/connectors/session/session-file.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { applicationsOf, texts, untilConfirmed } from '../../support/mcp.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
 
 const QUOTA = 40;
 const mesh = new RunningMesh(['--quota', String(QUOTA)]);

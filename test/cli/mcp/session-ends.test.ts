@@ -1,10 +1,10 @@
 /** A session is told when its work, or its wait, is over. The tests play the model and the person, in a stand-in for Claude Code. */
 import { expect, it } from 'vitest';
-import { addAgent } from '../../src/manager/embed.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { install, manualSession, STAND_IN } from '../support/sessions.ts';
-import { until } from '../support/until.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { install, manualSession, STAND_IN } from '../../support/sessions.ts';
+import { until } from '../../support/until.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();

@@ -2,17 +2,17 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { HOOK_COMMAND, WAKE_PROMPT } from '../../src/connectors/session/applications.ts';
-import { reportTools } from '../../src/connectors/session/hook-socket.ts';
-import { sessionOf } from '../../src/connectors/session/session-file.ts';
-import { addAgent } from '../../src/manager/embed.ts';
-import { COTAL } from '../support/cli.ts';
-import { applicationsOf } from '../support/mcp.ts';
-import { reuseProcess } from '../support/reused-process.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { install, startLine } from '../support/sessions.ts';
-import { until } from '../support/until.ts';
-import { runs } from '../support/workstation.ts';
+import { HOOK_COMMAND, WAKE_PROMPT } from '../../../src/connectors/session/applications.ts';
+import { reportTools } from '../../../src/connectors/session/hook-socket.ts';
+import { sessionOf } from '../../../src/connectors/session/session-file.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
+import { COTAL } from '../../support/cli.ts';
+import { applicationsOf } from '../../support/mcp.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { install, startLine } from '../../support/sessions.ts';
+import { until } from '../../support/until.ts';
+import { runs } from '../../support/workstation.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();
