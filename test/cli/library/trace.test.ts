@@ -8,11 +8,11 @@ import { promisify } from 'node:util';
 import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
 import { expect, it, onTestFinished } from 'vitest';
-import { NotNowError, ParkNowError, textOf } from '../../src/client/client.ts';
-import { passingOn } from '../../src/client/tracing/tracing.ts';
-import { COTAL } from '../support/cli.ts';
-import { offices } from '../support/office.ts';
-import { until } from '../support/until.ts';
+import { NotNowError, ParkNowError, textOf } from '../../../src/client/client.ts';
+import { passingOn } from '../../../src/client/tracing/tracing.ts';
+import { COTAL } from '../../support/cli.ts';
+import { offices } from '../../support/office.ts';
+import { until } from '../../support/until.ts';
 
 const { office, connect, cotal, mesh } = offices();
 const SECRET = 'confidential';

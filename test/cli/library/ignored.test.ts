@@ -1,8 +1,8 @@
 /** The client warns of what a program passes to no effect, and goes on as it always has. */
 import { expect, it } from 'vitest';
-import { connectAgent, NotNowError, Plane3Error, textOf } from '../../src/client/client.ts';
-import { TestJournal } from '../support/delivery/daemon.ts';
-import { offices } from '../support/office.ts';
+import { connectAgent, NotNowError, Plane3Error, textOf } from '../../../src/client/client.ts';
+import { TestJournal } from '../../support/delivery/daemon.ts';
+import { offices } from '../../support/office.ts';
 
 const { office, connect } = offices();
 const channel = 'team.log';
