@@ -130,7 +130,7 @@ export const groups: readonly Group[] = [
       // Open sessions that ask each other.
       'cli/mcp/session-story',
       // The README's examples.
-      'cli/readme',
+      'cli/manual/readme',
       // What the last release stored.
       'released/{plain,recordings}',
     ],

@@ -4,11 +4,11 @@ import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { readAll, textOf } from '../support/agents.ts';
-import { blocksOf, examplesOn } from '../support/examples.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { readAll, textOf } from '../../support/agents.ts';
+import { blocksOf, examplesOn } from '../../support/examples.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 const mesh = new RunningMesh();
 const { start } = examplesOn(mesh);

@@ -2,10 +2,10 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
-import { blocksOf, inOneShell } from '../support/examples.ts';
-import { install } from '../support/sessions.ts';
-import { Workstation } from '../support/workstation.ts';
+import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
+import { blocksOf, inOneShell } from '../../support/examples.ts';
+import { install } from '../../support/sessions.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 it('projects below the home have their own meshes after a session, and a mesh in the home itself is still found', async () => {
   const ws = new Workstation({ COTAL_NATS_SERVER: (await findNatsServer()).path });

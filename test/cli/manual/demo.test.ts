@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { Workstation } from '../support/workstation.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 it('Ctrl-C in the demo stops its mesh and removes its folder, also if it is pressed again', async () => {
   const ws = new Workstation();

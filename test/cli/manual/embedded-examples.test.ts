@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { blocksOf } from '../support/examples.ts';
-import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { blocksOf } from '../../support/examples.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 it.each(['createDaemon', 'bindDaemon'])(
   'the example of %s serves, and a manager may renew its credential',

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { connectAgent } from '../../src/client/client.ts';
-import { expireDeliveries } from '../support/redelivery.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { connectAgent } from '../../../src/client/client.ts';
+import { expireDeliveries } from '../../support/redelivery.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const PATIENT = 120_000;
 const mesh = new RunningMesh();

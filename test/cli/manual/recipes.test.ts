@@ -2,12 +2,12 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { textOf } from '../../src/client/client.ts';
-import { addAgent, grantAgent } from '../../src/manager/embed.ts';
-import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
-import { joinDurably } from '../support/agents.ts';
-import { RunningMesh } from '../support/running-mesh.ts';
-import { until } from '../support/until.ts';
+import { textOf } from '../../../src/client/client.ts';
+import { addAgent, grantAgent } from '../../../src/manager/embed.ts';
+import { addHostedWorkspace } from '../../../src/provider/server/serve.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { RunningMesh } from '../../support/running-mesh.ts';
+import { until } from '../../support/until.ts';
 
 const mesh = new RunningMesh();
 const { root } = mesh.ws;

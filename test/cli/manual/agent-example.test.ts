@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { credsText } from '../../src/services/credential.ts';
-import { writeAtomic } from '../../src/services/local/workspace/files.ts';
-import { fixtureOfEachTest, readAll, textOf } from '../support/agents.ts';
-import { until } from '../support/until.ts';
+import { credsText } from '../../../src/services/credential.ts';
+import { writeAtomic } from '../../../src/services/local/workspace/files.ts';
+import { fixtureOfEachTest, readAll, textOf } from '../../support/agents.ts';
+import { until } from '../../support/until.ts';
 
 const fixture = fixtureOfEachTest();
-const example = fileURLToPath(new URL('../../examples/agent.ts', import.meta.url));
+const example = fileURLToPath(new URL('../../../examples/agent.ts', import.meta.url));
 
 it('examples/agent.ts joins a channel, posts a greeting, prints the posts it receives, and exits 0 on SIGTERM', async () => {
   await fixture.serve();
