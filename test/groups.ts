@@ -88,7 +88,7 @@ export const groups: readonly Group[] = [
     name: 'installs',
     long: true,
     needs: [programs('git'), registry, chromium],
-    files: ['cli/{package,package-managers}', 'scripts/{fresh-clone,prepare}'],
+    files: ['cli/{package/package,package/package-managers}', 'scripts/{fresh-clone,prepare}'],
   },
   { name: 'applications', long: true, needs: [registry, namespaces, programs('tmux')], files: ['applications/**/*'] },
   { name: 'charts', long: true, pure: true, files: ['paths/live-and-drawn'] },

@@ -1,4 +1,4 @@
-/** Which Node.js the command runs on, and the refusal of an older one. `cli/package.test.ts` tries the installed package. */
+/** Which Node.js the command runs on, and the refusal of an older one. `cli/package/package.test.ts` tries the installed package. */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** When npm builds the package. The build itself is tested by `test/cli/package.test.ts`. */
+/** When npm builds the package. The build itself is tested by `test/cli/package/package.test.ts`. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { commitWorkingTree, pathOfUser } from '../support/installs.ts';
-import { Workstation } from '../support/workstation.ts';
+import { commitWorkingTree, pathOfUser } from '../../support/installs.ts';
+import { Workstation } from '../../support/workstation.ts';
 
 const TOOLS = ['pnpm@10.34.11', '@yarnpkg/cli-dist@4.19.0', 'vitest@5.1.2', 'jsdom@31.3.0', 'happy-dom@21.0.4'];
 const INSTALL_MS = 900_000;
