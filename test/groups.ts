@@ -44,7 +44,8 @@ export const groups: readonly Group[] = [
     bundled: true,
     needs: [disks],
     files: [
-      'cli/{store/flood,store/full-disk,cluster/full-node,posts/full-output,damage/power-cut}',
+      'cli/store/{flood,full-disk}',
+      'cli/{cluster/full-node,posts/full-output,damage/power-cut}',
       'integration/launcher/disks',
       'integration/nats/small-disk',
       'scripts/bootstrap',
@@ -58,7 +59,8 @@ export const groups: readonly Group[] = [
     needs: [programs('git')],
     files: [
       '**/cluster',
-      'cli/{cluster/adoption,backup/backup,cluster/elections,cluster/forgery-nodes,cluster/outrun-nodes}',
+      'cli/cluster/*',
+      'cli/backup/backup',
       'integration/daemon/late-commit',
       'integration/nats/replicas',
     ],
@@ -83,12 +85,18 @@ export const groups: readonly Group[] = [
   { name: 'browser', long: true, bundled: true, needs: [chromium, programs('cc')], files: ['browser/**/*'] },
   { name: 'relay', long: true, bundled: true, needs: [relayBrokers], files: ['provider/relay/**/*'] },
   { name: 'portable', long: true, bundled: true, needs: [programs('ps', 'lsof')], files: ['cli/mesh/portable'] },
-  { name: 'shells', long: true, bundled: true, needs: [programs('tmux', 'zsh', 'fish')], files: ['cli/tools/completion'] },
+  {
+    name: 'shells',
+    long: true,
+    bundled: true,
+    needs: [programs('tmux', 'zsh', 'fish')],
+    files: ['cli/tools/completion'],
+  },
   {
     name: 'installs',
     long: true,
     needs: [programs('git'), registry, chromium],
-    files: ['cli/{package/package,package/package-managers}', 'scripts/{fresh-clone,prepare}'],
+    files: ['cli/package/package{,-managers}', 'scripts/{fresh-clone,prepare}'],
   },
   { name: 'applications', long: true, needs: [registry, namespaces, programs('tmux')], files: ['applications/**/*'] },
   { name: 'charts', long: true, pure: true, files: ['paths/live-and-drawn'] },
@@ -126,7 +134,7 @@ export const groups: readonly Group[] = [
       'cli/mesh/story',
       'integration/{daemon/embedded,manager/example,inspector/inspector}',
       // A team that talks in channels.
-      'cli/{posts/talk,posts/whom}',
+      'cli/posts/{talk,whom}',
       // Open sessions that ask each other.
       'cli/mcp/session-story',
       // The README's examples.

@@ -6,7 +6,15 @@ import { DatabaseSync } from 'node:sqlite';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type Cotal, cotalOf, type Ran } from '../../support/cli.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
-import { dumpOf, NOW, POISONED, plantPoisoned, providersOf, REPAIRS, SECRETS } from '../../support/provider/poisoned.ts';
+import {
+  dumpOf,
+  NOW,
+  POISONED,
+  plantPoisoned,
+  providersOf,
+  REPAIRS,
+  SECRETS,
+} from '../../support/provider/poisoned.ts';
 import { reuseProcess } from '../../support/reused-process.ts';
 import { until } from '../../support/until.ts';
 
