@@ -4,7 +4,7 @@ import type { Epoch } from '../../client/epochs.ts';
 import { isDirectChannelOf } from '../../domain/client/direct.ts';
 import { isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { type Candidate, NUMBER } from '../warnings/reply-target.ts';
+import { type Candidate, NUMBER } from '../replies/reply-target.ts';
 import { type Item, RECENT_MAX } from './keeper.ts';
 import { LONGEST_ID, type Shown, shownId } from './shown.ts';
 import { quotedId } from './spelled-ids.ts';

@@ -1,7 +1,7 @@
 /** Direct posts through the library, the commands and MCP. */
 import { expect, it } from 'vitest';
 import { type Agent, type Surfaced, textOf } from '../../../src/client/client.ts';
-import { replyTarget } from '../../../src/connectors/warnings/reply-target.ts';
+import { replyTarget } from '../../../src/connectors/replies/reply-target.ts';
 import { directChannel } from '../../../src/domain/client/direct.ts';
 import { addAgent, grantAgent, listAgents, retire, rotateAgent } from '../../../src/manager/embed.ts';
 import { joinDurably, untilHandedOff } from '../../support/agents.ts';

@@ -1,6 +1,6 @@
 /** The post that a typed reply names, in a history whose search does not end in time. */
 import { expect, it } from 'vitest';
-import { replyTarget } from '../../../src/connectors/warnings/reply-target.ts';
+import { replyTarget } from '../../../src/connectors/replies/reply-target.ts';
 
 const recent = { id: 'recent', channel: 'team.big', from: { id: 'local.ann' } };
 const agent = {

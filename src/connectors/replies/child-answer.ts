@@ -12,7 +12,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { word } from '../../domain/terminal-text.ts';
 import { readChildId } from '../../domain/wire/link.ts';
 import { dataOf, readJson, shaped, textOf } from '../../domain/wire/message.ts';
-import { briefly } from './post-warnings.ts';
+import { briefly } from '../warnings/post-warnings.ts';
 
 type Reply = Partial<PostRequest & DirectRequest>;
 

@@ -8,7 +8,7 @@ import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { mayPass } from '../../domain/errors/passing.ts';
 import { idText } from '../../domain/terminal-text.ts';
-import { DAEMON_WAIT_MS } from './post-warnings.ts';
+import { DAEMON_WAIT_MS } from '../warnings/post-warnings.ts';
 
 /** A post's number as `cotal inbox` prints it. */
 export const NUMBER = /^#([1-9]\d{0,14})$/;
