@@ -2,7 +2,8 @@
 import { type Agent, type Message, Plane3Error } from '../../client/client.ts';
 import { directChannel, isDirectChannelOf, markOf, recipientOf } from '../../domain/client/direct.ts';
 import { isNamed } from '../../domain/client/thread.ts';
-import { type ReplyTarget, replyTarget } from '../replies/reply-target.ts';
+import type { ReplyTarget } from '../replies/pick-author.ts';
+import { replyTarget } from '../replies/reply-target.ts';
 import { type Destination, destinationOf, type GivenDestination } from './destination.ts';
 import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
