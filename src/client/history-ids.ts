@@ -1,8 +1,8 @@
 /** Finds the sequences of posts that are known only by their ids. */
 
 import { addresseesOf } from '../domain/client/addressed.ts';
+import { nameOf } from '../domain/client/agent-names.ts';
 import { isDirectChannelOf, markOf } from '../domain/client/direct.ts';
-import { nameOf } from '../domain/client/thread.ts';
 import { type Message, mentionsOf } from '../domain/wire/message.ts';
 import { HISTORY_MAX } from '../domain/wire/ops/limits.ts';
 import { shortId } from '../services/short-id.ts';

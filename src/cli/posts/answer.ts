@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, Plane3Error } from '../../client/client.ts';
-import { nameOf } from '../../domain/client/thread.ts';
+import { nameOf } from '../../domain/client/agent-names.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { type Define, examples } from '../shared/frame.ts';

@@ -1,9 +1,10 @@
 /** The answers in `cotal job ID`: those that were given, and the command with which a person gives one. */
+
+import { nameOf } from '../../domain/client/agent-names.ts';
 import { directChannel } from '../../domain/client/direct.ts';
 import type { JobState } from '../../domain/client/job.ts';
 import type { TreeJob } from '../../domain/client/job-tree.ts';
 import { quoteOf } from '../../domain/client/quote.ts';
-import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { lastingAs } from '../../domain/errors/passing.ts';
 import { shortId } from '../../services/short-id.ts';

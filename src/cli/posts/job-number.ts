@@ -1,7 +1,7 @@
 /** `cotal job '#313'`: a job by the number that `status` shows. `#313` is a legal id too, so a number never changes a job. */
 import { isHostedPost } from '../../domain/client/addressed.ts';
+import { nameOf } from '../../domain/client/agent-names.ts';
 import { isOpen, type TreeJob } from '../../domain/client/job-tree.ts';
-import { nameOf } from '../../domain/client/thread.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { exactWord, inWorkspace, optionWords } from '../shared/command-text.ts';
 import type { Call } from '../shared/frame.ts';

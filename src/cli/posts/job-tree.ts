@@ -1,5 +1,6 @@
 /** `cotal job` for the operator of a workspace: finds the jobs of an id with all their children, and prints them. */
 import { fittingCount } from '../../client/batches.ts';
+import { nameOf } from '../../domain/client/agent-names.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
 import {
   bottomUp,
@@ -10,7 +11,6 @@ import {
   JobTrees,
   type TreeJob,
 } from '../../domain/client/job-tree.ts';
-import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText, terminalLine } from '../../domain/terminal-text.ts';
 import { unkeptText } from '../../domain/wire/kept.ts';

@@ -2,10 +2,10 @@
 
 import { Option } from 'commander';
 import type { Agent, Cancelled, Job } from '../../client/client.ts';
+import { agentNamed, isNamed, nameOf } from '../../domain/client/agent-names.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
 import { bottomUp, type TreeJob, toRetry } from '../../domain/client/job-tree.ts';
 import { idInRun } from '../../domain/client/reply.ts';
-import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { NAMED_MAX } from '../../domain/wire/ops/limits.ts';

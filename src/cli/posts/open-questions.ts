@@ -1,9 +1,9 @@
 /** Finds the questions that await an agent's answer, and confirms those that it has answered. */
 import type { Agent, Message } from '../../client/client.ts';
 import { briefly } from '../../connectors/warnings/post-warnings.ts';
+import { nameOf } from '../../domain/client/agent-names.ts';
 import { linkOf } from '../../domain/client/child.ts';
 import { directChannel, markOf } from '../../domain/client/direct.ts';
-import { nameOf } from '../../domain/client/thread.ts';
 import { readChildId } from '../../domain/wire/link.ts';
 import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
 import type { Output } from '../shared/output.ts';

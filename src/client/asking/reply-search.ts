@@ -1,6 +1,7 @@
 /** Searches the history and the pending posts for one question and its replies. It only reads, and consumes no post. */
+
+import { nameOf } from '../../domain/client/agent-names.ts';
 import type { Findings } from '../../domain/client/question.ts';
-import { nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { PostState } from '../../domain/wire/ops/jobs.ts';

@@ -1,6 +1,7 @@
 /** Finds the recipients of direct posts. */
+
+import { agentNamed, isNamed, nameOf } from '../../domain/client/agent-names.ts';
 import { directChannel, isDirectCredential } from '../../domain/client/direct.ts';
-import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
 import { type Abortable, orAborted } from '../abort.ts';

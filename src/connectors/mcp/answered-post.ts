@@ -1,7 +1,7 @@
 /** Finds the post that a model's reply answers, among those that the server has shown and in the history. */
 import { type Agent, type Message, Plane3Error } from '../../client/client.ts';
+import { isNamed } from '../../domain/client/agent-names.ts';
 import { directChannel, isDirectChannelOf, markOf, recipientOf } from '../../domain/client/direct.ts';
-import { isNamed } from '../../domain/client/thread.ts';
 import type { ReplyTarget } from '../replies/pick-author.ts';
 import { replyTarget } from '../replies/reply-target.ts';
 import { type Destination, destinationOf, type GivenDestination } from './destination.ts';

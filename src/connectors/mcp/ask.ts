@@ -2,9 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { type Agent, type Message, Plane3Error, type Posted } from '../../client/client.ts';
+import { isNamed } from '../../domain/client/agent-names.ts';
 import { jobText } from '../../domain/client/job.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
-import { isNamed, questionMarkOf } from '../../domain/client/thread.ts';
+import { questionMarkOf } from '../../domain/client/question-mark.ts';
 import { type TextOrData, textOrData } from '../../services/json-text.ts';
 import type { WithAgent } from '../connection.ts';
 import { postWarnings } from '../warnings/post-warnings.ts';

@@ -1,8 +1,8 @@
 /** `cotal mcp --child` inside a run: the model's direct questions are children of the run's job. */
 import type { Agent, ChildOptions, ChildRequest, Message } from '../../client/client.ts';
 import { digestOf, type Parent } from '../../client/working/parent.ts';
+import { agentNamed, nameOf } from '../../domain/client/agent-names.ts';
 import { childMentionsIn } from '../../domain/client/mentions.ts';
-import { agentNamed, nameOf } from '../../domain/client/thread.ts';
 
 export class ChildQuestions {
   readonly #parent: Parent;

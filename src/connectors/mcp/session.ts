@@ -1,4 +1,4 @@
-import { agentNamed, nameOf } from '../../domain/client/thread.ts';
+import { agentNamed, nameOf } from '../../domain/client/agent-names.ts';
 import type { SentJob, ServerNews, SessionState } from '../../domain/listen/exchange.ts';
 
 /** The `cotal session` whose application has started this server. Such a server always has `--confirm explicit`. */

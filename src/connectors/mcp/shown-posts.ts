@@ -1,8 +1,8 @@
 /** The server's memory of the posts that its tools have shown, by which a model names them later: id, receipt, number or time. */
 import type { Agent } from '../../client/client.ts';
 import type { Epoch } from '../../client/epochs.ts';
+import { isNamed } from '../../domain/client/agent-names.ts';
 import { isDirectChannelOf } from '../../domain/client/direct.ts';
-import { isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { NUMBER } from '../replies/by-number.ts';
 import type { Candidate } from '../replies/search.ts';

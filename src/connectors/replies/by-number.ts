@@ -1,6 +1,7 @@
 /** Finds the post that a reply names by a text such as `#5`: a post with that text as its id, or else the post with that number. */
+
+import { agentNamed } from '../../domain/client/agent-names.ts';
 import { directChannel } from '../../domain/client/direct.ts';
-import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { mayPass } from '../../domain/errors/passing.ts';
 import { pickAuthor, type ReplyTarget } from './pick-author.ts';

@@ -2,12 +2,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Agent, DirectRequest, Message, PostRequest } from '../../client/client.ts';
 import { parentSchema } from '../../client/working/parent.ts';
+import { agentNamed, isNamed, nameOf } from '../../domain/client/agent-names.ts';
 import { linkOf } from '../../domain/client/child.ts';
 import { directChannel, isDirectChannelOf, recipientOf } from '../../domain/client/direct.ts';
 import { isAnswer } from '../../domain/client/job.ts';
 import { quoteOf } from '../../domain/client/quote.ts';
 import { authorInRun } from '../../domain/client/reply.ts';
-import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { word } from '../../domain/terminal-text.ts';
 import { readChildId } from '../../domain/wire/link.ts';

@@ -1,6 +1,6 @@
 /** Searches the history of one channel for the posts with the id that a reply names. */
 import type { Agent, Message } from '../../client/client.ts';
-import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
+import { agentNamed, isNamed, nameOf } from '../../domain/client/agent-names.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { DAEMON_WAIT_MS } from '../warnings/post-warnings.ts';
 

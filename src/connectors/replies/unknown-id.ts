@@ -1,7 +1,7 @@
 /** Decides whether an id that the history of the reply's channel lacks is a typing error. */
 import type { ThreadRead } from '../../client/lookups.ts';
+import { agentNamed } from '../../domain/client/agent-names.ts';
 import { directChannel, recipientOf } from '../../domain/client/direct.ts';
-import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { directPostWith, isOf, postsWithId, type Search } from './search.ts';

@@ -3,7 +3,7 @@ import { mentionName } from '../names.ts';
 import { type Message, mentionsOf } from '../wire/message.ts';
 import { isDirectChannelOf, markOf, recipientOf } from './direct.ts';
 import { explicitMentionsOf } from './mentions.ts';
-import { questionMarkOf } from './thread.ts';
+import { questionMarkOf } from './question-mark.ts';
 
 /** As a name, it stands for every member of a durable channel. */
 export const EVERYBODY = 'all';

@@ -2,8 +2,8 @@
 import { Plane3Error } from '../errors/catalogue.ts';
 import { DEPTH_MAX, type Link, linkSchema } from '../wire/link.ts';
 import { type Message, shaped } from '../wire/message.ts';
+import { nameOf } from './agent-names.ts';
 import { markOf, recipientOf } from './direct.ts';
-import { nameOf } from './thread.ts';
 
 /** The field is the sender's own, and may hold anything. It counts only on a direct job, and never for a job of another agent. */
 export function linkOf(message: Message): Link | undefined {

@@ -5,7 +5,7 @@
 import type { UserClaims } from '../auth/claims.ts';
 import type { Message } from '../wire/message.ts';
 import type { Grant } from './agent-identity.ts';
-import { nameOf } from './thread.ts';
+import { nameOf } from './agent-names.ts';
 
 export const DIRECT_TAG = 'direct';
 export const DIRECT_CHANNELS = 'to.*';

@@ -2,7 +2,7 @@
 import { messageOf, Plane3Error } from '../errors/catalogue.ts';
 import { mayMeanMonths, readPastTime } from '../times.ts';
 import { LAST_TIME, SEARCH_MAX } from '../wire/ops/limits.ts';
-import { agentNamed } from './thread.ts';
+import { agentNamed } from './agent-names.ts';
 
 /**
  * The filters of `agent.history()`. A post has to match all of them. With `after`, `since` or `thread`, the read begins

@@ -2,11 +2,11 @@
 import { readChildId } from '../wire/link.ts';
 import type { Message } from '../wire/message.ts';
 import type { DataOf } from '../wire/rail.ts';
+import { nameOf } from './agent-names.ts';
 import { linkOf } from './child.ts';
 import { isDirectChannelOf, isReply, markOf, recipientOf } from './direct.ts';
 import { endsJob, type JobState, judgeJob } from './job.ts';
 import { isAmbiguous } from './reused-id.ts';
-import { nameOf } from './thread.ts';
 
 export type FoundPost = DataOf<'findJobs'>['items'][number];
 

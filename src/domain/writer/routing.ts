@@ -5,7 +5,7 @@
 
 import { EVERYBODY, namesFor } from '../client/addressed.ts';
 import { isDirectChannelOf } from '../client/direct.ts';
-import { questionMarkOf } from '../client/thread.ts';
+import { questionMarkOf } from '../client/question-mark.ts';
 import { type Member, memberKey, mentionName, principalOf } from '../names.ts';
 import { inInterval } from '../registry/interval.ts';
 import { ANY_GENERATION, type EntryReason } from '../wire/entry.ts';

@@ -1,6 +1,6 @@
 /** Which agents have a listener, and the requests in which those wait for a post. A listener is no reader. */
 import { isAddressed } from '../../domain/client/addressed.ts';
-import { nameOf } from '../../domain/client/thread.ts';
+import { nameOf } from '../../domain/client/agent-names.ts';
 import { isMention } from '../../domain/wire/entry.ts';
 import { type Message, readJson } from '../../domain/wire/message.ts';
 import { type Attendance, type ListeningAgent, REPORT_MS } from '../../domain/wire/reports.ts';

@@ -1,6 +1,7 @@
 /** Answers `directAddress`: resolves an agent's name to its address. Only agents that accept direct posts may ask. */
+
+import { nameOf } from '../../domain/client/agent-names.ts';
 import { directChannel } from '../../domain/client/direct.ts';
-import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Member, principalOf } from '../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';

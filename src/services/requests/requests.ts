@@ -1,5 +1,5 @@
 /** Answers the requests on the daemon's control subjects, the rails, by one table of operations. */
-import { nameOf } from '../../domain/client/thread.ts';
+import { nameOf } from '../../domain/client/agent-names.ts';
 import { describeError, messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type AdminOp, type DeliveryOp, readRequest } from '../../domain/wire/rail.ts';
 import { KeptOutcomes } from '../children/outcomes.ts';

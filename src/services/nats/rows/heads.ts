@@ -4,7 +4,7 @@
  */
 import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { nameOf } from '../../../domain/client/thread.ts';
+import { nameOf } from '../../../domain/client/agent-names.ts';
 import { headKey, headSchema, type LifecycleHead } from '../../../domain/manager/auth-rows.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { bucketStream, buckets, keySubject } from '../../../domain/wire/subjects.ts';

@@ -1,6 +1,7 @@
 /** Chooses posts of the history by their sender, their text, and the thread that they belong to. */
+
+import { isNamed } from '../../../domain/client/agent-names.ts';
 import { searchFor } from '../../../domain/client/text-search.ts';
-import { isNamed } from '../../../domain/client/thread.ts';
 import type { Message } from '../../../domain/wire/message.ts';
 import { shortId } from '../../short-id.ts';
 

@@ -3,7 +3,7 @@
  * has removed. So posts may be gone wherever a sender is at that limit, up to its oldest post that is left. They may also be gone
  * on any channel up to the newest post that `--retain` has removed.
  */
-import { isNamed } from '../../../domain/client/thread.ts';
+import { isNamed } from '../../../domain/client/agent-names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
 import type { Posts } from '../../ports.ts';

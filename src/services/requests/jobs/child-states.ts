@@ -1,5 +1,5 @@
 /** Looks up what has become of child jobs among the posts of their recipients. */
-import { nameOf } from '../../../domain/client/thread.ts';
+import { nameOf } from '../../../domain/client/agent-names.ts';
 import { type Member, principalOf } from '../../../domain/names.ts';
 import type { PostState } from '../../../domain/wire/ops/jobs.ts';
 import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';

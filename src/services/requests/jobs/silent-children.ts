@@ -2,7 +2,7 @@
  * Finds the "silent" children of a parked job: the child jobs that ended without output. It can give them new ids, so that the
  * job's next run posts them again. Each function here is safe to repeat.
  */
-import { nameOf } from '../../../domain/client/thread.ts';
+import { nameOf } from '../../../domain/client/agent-names.ts';
 import type { Member } from '../../../domain/names.ts';
 import { type ChildId, childId, readChildId } from '../../../domain/wire/link.ts';
 import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
