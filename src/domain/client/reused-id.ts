@@ -5,22 +5,24 @@ import { digestOf } from './digest.ts';
 /** One of a sender's posts with the same id. */
 export interface Use {
   readonly seq: number;
-  /** The result of `contentOf`. */
+  /** The post's `contentDigestOf`. The daemon's answers have the digest under this name. */
   readonly content?: number | undefined;
 }
 
-/** A digest that tells apart the contents of posts with the same id. */
-export const contentOf = (message: Message): number =>
+/** A digest of a post's id and parts, which tells apart the contents of posts with the same id. */
+export const contentDigestOf = (message: Message): number =>
   digestOf({ ...message, mentions: [], replyTo: '', contextId: '' });
 
 export const differ = (uses: readonly Use[]): boolean => new Set(uses.map(({ content }) => content)).size > 1;
 
 /**
- * Whether another post with other content was open together with the post `seq`.
+ * Whether a reply to the post `seq` may be meant for a post with other content. The posts between the previous end and the next
+ * one awaited an answer together, so it may be meant for any of them.
  * @param ends The sequences of the answers to the id, and of the notices that no reply will come.
  */
 export function isAmbiguous(seq: number, uses: readonly Use[], ends: readonly number[]): boolean {
-  const isOpenWith = (use: Use): boolean =>
-    !ends.some((end) => Math.min(seq, use.seq) < end && end < Math.max(seq, use.seq));
-  return differ(uses.filter(isOpenWith));
+  const ascending = ends.toSorted((a, b) => a - b);
+  const previousEnd = ascending.findLast((end) => end < seq) ?? 0;
+  const nextEnd = ascending.find((end) => end > seq) ?? Number.POSITIVE_INFINITY;
+  return differ(uses.filter((use) => previousEnd <= use.seq && use.seq <= nextEnd));
 }

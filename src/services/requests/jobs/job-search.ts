@@ -6,7 +6,7 @@
 
 import { linkOf } from '../../../domain/client/child.ts';
 import { DIRECT_CHANNELS, isDirectChannelOf, isReply, markOf, recipientOf } from '../../../domain/client/direct.ts';
-import { contentOf } from '../../../domain/client/reused-id.ts';
+import { contentDigestOf } from '../../../domain/client/reused-id.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { type Message, messageSchema, readJson, readPost, shaped } from '../../../domain/wire/message.ts';
 import { type PostState, stateOfParked } from '../../../domain/wire/ops/jobs.ts';
@@ -54,7 +54,7 @@ function outlineOf(message: Message): Message {
 /** A child's id derives from its content, so it needs no digest. */
 function contentField(message: Message): Pick<Item, 'content'> {
   const isDirectJob = markOf(message) !== undefined && !isReply(message);
-  return isDirectJob && linkOf(message) === undefined ? { content: contentOf(message) } : {};
+  return isDirectJob && linkOf(message) === undefined ? { content: contentDigestOf(message) } : {};
 }
 
 /**
