@@ -14,7 +14,7 @@ import { encodeEntry } from '../../domain/wire/entry.ts';
 import type { ChildRow, KeptToStore } from '../../domain/wire/kept.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
-import type { Child, ChildIndex, ParentJob } from './child-index.ts';
+import { type Child, type ChildIndex, noteClosed, noteNotice, noteReply, type ParentJob } from './child-index.ts';
 
 export interface KeepPorts {
   readonly index: RoutingIndex;
@@ -59,7 +59,7 @@ function cancelOf({ children }: KeepPorts, post: RoutedPost): KeptToStore | unde
  */
 function close(children: ChildIndex, child: Child, { seq, message }: RoutedPost): KeptToStore {
   const id = message.replyTo as string;
-  child.wasClosed = true;
+  noteClosed(child);
   child.parent.lastPost = Math.max(child.parent.lastPost, seq);
   children.noteNews(child, id);
   return childRow(child.parent, { id, closed: true });
@@ -87,19 +87,20 @@ function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): To
   const { seq, message, data } = post;
   const child = children.child(asker.member, message.replyTo);
   if (child?.to !== message.from.id || child.parent.hasEnded) return undefined;
-  // A child's first reply and its first `no-reply` notice are tracked separately, because a reply may still come after that
-  // notice.
   const kind = isAnswer(message) ? 'reply' : markOf(message)?.outcome;
   if (kind === 'parked') return close(children, child, post);
-  if (kind === 'reply') child.reply ??= seq;
-  if (kind === 'no-reply') child.notice ??= seq;
+  if (kind === 'reply') noteReply(child, seq);
+  if (kind === 'no-reply') noteNotice(child, seq);
   if (kind) children.noteNews(child, message.replyTo as string);
-  if (seq !== child.reply && seq !== child.notice) return undefined;
+  // Both the first reply and the first `no-reply` notice are kept, because a reply may still come after that notice.
+  const isFirstReply = 'reply' in child.state && child.state.reply === seq;
+  const isFirstNotice = 'notice' in child.state && child.state.notice === seq;
+  if (!isFirstReply && !isFirstNotice) return undefined;
   child.parent.lastPost = Math.max(child.parent.lastPost, seq);
   const { reason, generation } = asker;
   const { parent } = child;
   const outcome = toStore('outcome', parent, encodeEntry(data, { channel: message.channel, seq, reason, generation }));
-  if (seq !== child.reply || data.length <= INLINE_BYTES) return outcome;
+  if (!isFirstReply || data.length <= INLINE_BYTES) return outcome;
   const giveUp = (): KeptToStore => {
     children.noteUnkept(parent, 'room');
     return childRow(parent, { id: message.replyTo as string, seq: child.seq, to: child.to, unkeptReply: seq });

@@ -10,7 +10,7 @@ import { type Hint, type Indexed, PostList } from '../pending/post-list.ts';
 import { readAt } from '../pending/read-at.ts';
 import type { Kept, WriterPosition } from '../ports.ts';
 import { answered } from '../silence.ts';
-import type { ChildIndex, ParentJob } from './child-index.ts';
+import { type ChildIndex, noteNotice, noteReply, type ParentJob } from './child-index.ts';
 
 const PAGE = 256;
 /**
@@ -42,8 +42,11 @@ export class KeptOutcomes {
     const listed = ({ id, parent }: (typeof wanted)[number]): Hint[] =>
       this.#lists.get(parent)?.hints({ ids: [id] }) ?? [];
     const unlisted = wanted.filter((child) => {
-      const seq = child.reply ?? child.notice;
-      return child.parent.isInherited || (seq !== undefined && !listed(child).some((hint) => hint.seq === seq));
+      const { parent, state } = child;
+      if (parent.isInherited) return true;
+      if (state.kind === 'open' || state.kind === 'closed') return false;
+      const seq = state.kind === 'answered' ? state.reply : state.notice;
+      return !listed(child).some((hint) => hint.seq === seq);
     });
     const extended = await this.list(new Set(unlisted.map(({ parent }) => parent)));
     return extended === 'listed' ? wanted.flatMap(listed) : extended;
@@ -117,7 +120,8 @@ export class KeptOutcomes {
   #note(member: Member, { at, entry: { seq }, post }: KeptOutcome): Indexed {
     const message: Message = Object(readJson(post));
     const child = this.#children.child(member, message.replyTo);
-    if (child !== undefined) child[isAnswer(message) ? 'reply' : 'notice'] ??= seq;
+    if (child && isAnswer(message)) noteReply(child, seq);
+    else if (child) noteNotice(child, seq);
     return { at, seq, bytes: post.length, id: '', replyTo: message.replyTo };
   }
 }

@@ -35,7 +35,7 @@ interface Shelf {
 
 /** Whether a run that asks for the child would get its outcome or an error, or would ask it anew. */
 const hasEnded = (child: Child, state: PostState['state']): boolean =>
-  hasOutcome(child) || state === 'gone' || state === 'parked' || (state === 'absent' && child.wasClosed === true);
+  hasOutcome(child) || state === 'gone' || state === 'parked' || (state === 'absent' && child.state.kind === 'closed');
 
 export class Wakes {
   readonly #ports: RequestPorts;
@@ -114,7 +114,8 @@ export class Wakes {
 
   #tellIfEnded(job: WaitingJob): void {
     const child = this.#ports.children.child(job.member, job.childId);
-    if (child && (child.hasNews ?? hasOutcome(child))) this.noteNews(job.member, job.childId);
+    const hasNews = child?.news === 'unknown' ? hasOutcome(child) : child?.news === 'unseen';
+    if (hasNews) this.noteNews(job.member, job.childId);
   }
 
   /** Reads the outcomes that an earlier daemon has stored. That takes a request for each job, so no other wake waits for it. */

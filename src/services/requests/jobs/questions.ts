@@ -22,13 +22,13 @@ async function statesOf(ports: RequestPorts, asker: Member, children: readonly C
   const inherited = new Set(children.map(({ parent }) => parent).filter(({ isInherited }) => isInherited));
   if ((await ports.outcomes.list(inherited)) === 'unknown') return children.map(() => 'unknown');
   const states = await childStates(ports, asker, children).catch(noneIfGone);
-  const confirmed = children.filter((child) => states?.get(child) === 'absent' && !child.wasClosed);
+  const confirmed = children.filter((child) => states?.get(child) === 'absent' && child.state.kind === 'open');
   const parents = confirmed.map(({ parent }) => ({ ...parent.key, member: asker }));
   const standings = await standingsOf(ports, parents);
   const hasUnknown = children.some((child) => states?.get(child) === 'unknown');
   const lastSeq = hasUnknown ? answered(await ports.posts.frontier()).seq : Number.POSITIVE_INFINITY;
   return children.map((child) => {
-    if (hasOutcome(child)) return child.reply === undefined ? 'closed' : 'answered';
+    if (hasOutcome(child)) return child.state.kind === 'answered' ? 'answered' : 'closed';
     const state = standings[confirmed.indexOf(child)] ?? states?.get(child);
     if (state === 'wanted') return 'confirmed';
     // A child beyond the end of CHAT was lost with an earlier CHAT. Its state would stay unknown however often the caller asks.

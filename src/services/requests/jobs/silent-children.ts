@@ -95,8 +95,8 @@ export async function silentChildren(
   if (confirmed === undefined) return {};
   const silent = ports.children
     .childrenOf(parent)
-    .flatMap(([stem, { number, to, reply, notice }]) =>
-      to === undefined || notice === undefined || reply !== undefined ? [] : { stem, number, to: nameOf(to) },
+    .flatMap(([stem, { number, to, state }]) =>
+      to !== undefined && state.kind === 'silent' ? { stem, number, to: nameOf(to) } : [],
     );
   await replace(ports, parent, [...silent.filter(({ to }) => anew.includes(to)), ...confirmed]);
   const agents = [...Map.groupBy(silent, ({ to }) => to)].map(([to, { length }]) => ({ to, count: length }));
