@@ -47,8 +47,8 @@ export function copiesContract(on: () => Fixture): void {
       const ann = await fixture.member();
       const last = await store(ann, copyOf(7), copyOf(8, 'dev'));
       expect(await held(ann)).toEqual([
-        { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7, bytes: expect.any(Number) },
-        { seq: last, channel: 'dev', generation: 3, post: 108, entrySeq: 8, bytes: expect.any(Number) },
+        { seq: last - 1, channel: 'ops', generation: 3, postSeq: 107, entrySeq: 7, bytes: expect.any(Number) },
+        { seq: last, channel: 'dev', generation: 3, postSeq: 108, entrySeq: 8, bytes: expect.any(Number) },
       ]);
       const [first] = await fixture.take(ann, 1);
       expect(first?.seq).toBe(last - 1);
@@ -69,11 +69,11 @@ export function copiesContract(on: () => Fixture): void {
       expect(page.held.map(({ key, held }) => [key, held])).toEqual([
         [
           memberKey(ann),
-          { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7, bytes: expect.any(Number) },
+          { seq: last - 1, channel: 'ops', generation: 3, postSeq: 107, entrySeq: 7, bytes: expect.any(Number) },
         ],
         [
           memberKey(bob),
-          { seq: last, channel: 'ops', generation: 3, post: 108, entrySeq: 8, bytes: expect.any(Number) },
+          { seq: last, channel: 'ops', generation: 3, postSeq: 108, entrySeq: 8, bytes: expect.any(Number) },
         ],
       ]);
     });

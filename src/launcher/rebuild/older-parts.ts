@@ -56,7 +56,7 @@ export async function checkCopies(store: Store, member: Member): Promise<{ hasLo
   const entries = await entriesUpTo(store, member, mark.handedTo);
   // INBOX reuses the sequences of lost entries, so match the post too.
   const posts = new Map(entries.map(({ seq, post }) => [seq, post]));
-  const matching = copies.filter(({ entrySeq, post }) => posts.get(entrySeq) === post);
+  const matching = copies.filter(({ entrySeq, postSeq }) => posts.get(entrySeq) === postSeq);
   const copied = new Set(matching.map(({ entrySeq }) => entrySeq));
   const { settled, waiting } = planLane(entries, copied, { ...mark, storedAt });
   const { unconfirmed = [[0, mark.handedTo]] } = mark;

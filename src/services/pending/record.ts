@@ -75,7 +75,7 @@ export class PostRecord {
     const known = this.#ports.pending.known(memberKey(member));
     return copies.flatMap((copy) => {
       const post = known.get(copy.entrySeq);
-      return post?.seq === copy.post && post.channel === copy.channel ? { ...post, state: 'pending' as const } : [];
+      return post?.seq === copy.postSeq && post.channel === copy.channel ? { ...post, state: 'pending' as const } : [];
     });
   }
 

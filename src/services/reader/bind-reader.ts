@@ -97,7 +97,7 @@ export function bindReader(services: DeliveryServices) {
             const key = memberKey(member);
             const copy = members.find(key)?.copies.get(seq);
             members.settled({ key, copySeq: seq, how });
-            reports.noteSettled(principalOf(member), copy && [copy.post]);
+            reports.noteSettled(principalOf(member), copy && [copy.postSeq]);
             tally.add('copies.settled', how);
           },
         });

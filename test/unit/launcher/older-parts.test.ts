@@ -29,7 +29,7 @@ function storeWith({
     state: async () => ({ last_seq: 5 }),
     postAfter: async (seq) => posts[seq],
     memberships: async () => memberships,
-    copies: { held: async () => ({ kind: 'read', copies: [{ entrySeq: 3, post: copiedPost }] }) },
+    copies: { held: async () => ({ kind: 'read', copies: [{ entrySeq: 3, postSeq: copiedPost }] }) },
     entries: {
       page: async ({ after }) => ({
         kind: 'read',

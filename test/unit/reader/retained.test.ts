@@ -31,7 +31,7 @@ it.each(['copies', 'entries'] as const)(
     for (let seq = 1; seq <= count; seq++) {
       const channel = Buffer.alloc(textBytes, name).toString().slice(0, name.length);
       const entry = { channel, seq, reason: 'durable-channel', generation: 1 } as const;
-      if (kind === 'copies') slice.addCopy({ seq, channel, generation: 1, post: seq, entrySeq: seq });
+      if (kind === 'copies') slice.addCopy({ seq, channel, generation: 1, postSeq: seq, entrySeq: seq });
       else slice.addEntry({ seq, storedAt: 0, entry, post: new Uint8Array() });
     }
     expect(heapBytes() - before).toBeLessThan((count * textBytes) / 10);

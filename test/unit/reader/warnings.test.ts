@@ -13,7 +13,7 @@ function stage() {
   const clock = new ManualClock();
   const reports = new ReaderReports({ clock });
   reports.added(BOB);
-  const copies = [7, 8, 9].map((post) => ({ post, channel: 'to.bob' }));
+  const copies = [7, 8, 9].map((postSeq) => ({ postSeq, channel: 'to.bob' }));
   const members = { find: () => ({ copies: { all: copies } }) };
   const verdict = (more = {}) => {
     const owed = { member: `${BOB}.${'a'.repeat(26)}`, pending: 3, oldestAgeMs: LONG };

@@ -124,7 +124,7 @@ it('once an unreadable membership row is mended, only the waiting entries inside
   await turn().then(run);
   await remove();
   expect(entries()).toEqual([2]);
-  expect(await serving.ports.copies.held({ member: ann })).toMatchObject({ copies: [{ generation: 3, post: 2 }] });
+  expect(await serving.ports.copies.held({ member: ann })).toMatchObject({ copies: [{ generation: 3, postSeq: 2 }] });
 });
 
 it('entries that wait for an unreadable membership row are refused when the row is deleted', async () => {

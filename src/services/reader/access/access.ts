@@ -24,7 +24,11 @@ import type { Released, ReleasedEntry } from './released.ts';
 /** The fields of an entry that decide whether a member may read its post. */
 type PostRef = Pick<Entry, 'channel' | 'seq' | 'generation'>;
 
-export const postRefOf = ({ channel, post, generation }: HeldCopy): PostRef => ({ channel, seq: post, generation });
+export const postRefOf = ({ channel, postSeq, generation }: HeldCopy): PostRef => ({
+  channel,
+  seq: postSeq,
+  generation,
+});
 
 const UNKNOWN: MembershipState = { kind: 'unknown' };
 
@@ -75,7 +79,8 @@ export class Access {
   releaseAgain(stored: HeldEntry, copies: readonly HeldCopy[]): ReleasedEntry | undefined {
     const { seq, entry } = stored;
     const copy = copies.find(({ entrySeq }) => entrySeq === seq);
-    if (entry === undefined || copy?.post !== entry.seq || copy.channel !== entry.channel) return this.release(stored);
+    if (entry === undefined || copy?.postSeq !== entry.seq || copy.channel !== entry.channel)
+      return this.release(stored);
     const copied = { ...entry, generation: copy.generation };
     return this.mustTakeBack(copied) ? undefined : ({ ...stored, entry: copied } as ReleasedEntry);
   }

@@ -31,6 +31,6 @@ export function toCopy({ seq, entry, post, isRetried }: ReleasedEntry): { copy: 
   const data = encoded.getOrInsertComputed(entry, () => encodeCopy(post, entry));
   return {
     copy: { entrySeq: seq, channel, data, ...(isRetried && { isRetried }) },
-    held: { seq: 0, channel, generation, post: entry.seq, entrySeq: seq, bytes: data.length },
+    held: { seq: 0, channel, generation, postSeq: entry.seq, entrySeq: seq, bytes: data.length },
   };
 }

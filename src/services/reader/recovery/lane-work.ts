@@ -51,11 +51,11 @@ export async function recover(ports: LanePorts, state: MemberState) {
   if (backlog === undefined) return SILENT;
   const { mark, markedAt, entries } = backlog;
   for (const held of backlog.foreign) countForeign(ports, held);
-  const all = backlog.copies.filter((copy) => copy.entrySeq > 0);
+  const all = backlog.copies.filter((copy) => !copy.isForeign);
   // The sequence of a lost entry is assigned again, to anybody. Its copy must not count for the new entry.
   const posts = new Map(entries.map(({ seq, post }) => [seq, post]));
-  const copies = all.filter(({ entrySeq, post }) =>
-    posts.has(entrySeq) ? (posts.get(entrySeq) ?? post) === post : backlog.isMatched?.(entrySeq),
+  const copies = all.filter(({ entrySeq, postSeq }) =>
+    posts.has(entrySeq) ? (posts.get(entrySeq) ?? postSeq) === postSeq : backlog.isMatched?.(entrySeq),
   );
   const copied = new Set(copies.map((copy) => copy.entrySeq));
   const plan = planLane(entries, copied, { ...mark, storedAt: markedAt }, backlog.settled);

@@ -91,7 +91,7 @@ export async function handOffAgain(
   if (consumer.kind === 'silent') return false;
   const held = await copies.held({ member });
   if (held.kind === 'silent') return false;
-  const suspects = held.copies.filter(({ seq, entrySeq }) => entrySeq > 0 && seq <= upTo);
+  const suspects = held.copies.filter(({ seq, isForeign }) => !isForeign && seq <= upTo);
   const passed = consumer.kind === 'read' ? await passedOver(ports, member, consumer, suspects) : [];
   if (passed.length === 0) return true;
   const old = new Set(passed.map(({ seq }) => seq));

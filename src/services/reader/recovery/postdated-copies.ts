@@ -24,5 +24,5 @@ export async function hasPostdated(
 }
 
 /** False also for a copy that a reader has delayed. */
-export const isUnclaimed = ({ reports }: PostdatedPorts, member: Member, { post }: HeldCopy): boolean =>
-  reports.runOf(principalOf(member), post) === undefined;
+export const isUnclaimed = ({ reports }: PostdatedPorts, member: Member, { postSeq }: HeldCopy): boolean =>
+  reports.runOf(principalOf(member), postSeq) === undefined;

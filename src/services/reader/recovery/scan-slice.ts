@@ -45,8 +45,8 @@ export class ScanSlice {
   /** Returns false if the member has too many copies for a slice. */
   addCopy(copy: HeldCopy): boolean {
     this.#copies.push({ ...copy, channel: this.#interned(copy.channel) });
-    const { entrySeq, post } = copy;
-    this.#posts.set(entrySeq, (this.#posts.get(entrySeq) ?? post) === post ? post : Number.NaN);
+    const { entrySeq, postSeq } = copy;
+    this.#posts.set(entrySeq, (this.#posts.get(entrySeq) ?? postSeq) === postSeq ? postSeq : Number.NaN);
     return this.#copies.length <= this.#limit;
   }
 

@@ -23,9 +23,10 @@ export class PurgedEntries {
   }
 
   /** Also a copy that was handed off after the purge had looked. */
-  hasCopy({ seq, entrySeq, channel, post }: HeldCopy): boolean {
+  hasCopy({ seq, entrySeq, channel, postSeq }: HeldCopy): boolean {
     return (
-      this.#copies.has(seq) || (this.hasEntry(entrySeq, channel) && (this.#entries.get(entrySeq) ?? post) === post)
+      this.#copies.has(seq) ||
+      (this.hasEntry(entrySeq, channel) && (this.#entries.get(entrySeq) ?? postSeq) === postSeq)
     );
   }
 

@@ -47,7 +47,7 @@ export async function findCopies(
   const pending = copies.map(({ copySeq, seq }) => {
     const copy = there.get(copySeq);
     if (copy === undefined) return held?.damaged === true;
-    return copy.post === seq && !access.mustTakeBack(postRefOf(copy));
+    return copy.postSeq === seq && !access.mustTakeBack(postRefOf(copy));
   });
   return { pending, held: asked };
 }

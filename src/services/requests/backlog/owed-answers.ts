@@ -41,7 +41,7 @@ export function reportedOf({ reports, members }: PeriodParts, member: Member, pe
   const { running, ...presence } = reports.attendance(principalOf(member));
   const window = members.find(memberKey(member))?.copies;
   // A post that a reader has had keeps its copy for as long as it is pending.
-  const isPending = (seq: number): boolean => window?.all.some(({ post }) => post === seq) === true;
+  const isPending = (seq: number): boolean => window?.all.some(({ postSeq }) => postSeq === seq) === true;
   const { runs, quietMs, progress, ...trouble } = reports.activity(principalOf(member), isPending);
   const copies = runs || trouble.stall || trouble.suspects ? window?.all : undefined;
   return {

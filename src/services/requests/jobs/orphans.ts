@@ -82,7 +82,7 @@ async function locate(ports: JobPorts, group: Group): Promise<Place[]> {
   const seqs = new Set(jobs.map(({ seq }) => seq));
   const copied = ports.record.ofCopies(
     member,
-    copies.filter(({ post }) => seqs.has(post)),
+    copies.filter(({ postSeq }) => seqs.has(postSeq)),
   );
   const places = jobs.map((job) => copied.find((post) => isSame(post, job)));
   const others = jobs.filter((_, at) => places[at] === undefined);
@@ -114,7 +114,7 @@ async function searchAnywhere(ports: JobPorts, { member, channel, jobs }: Group)
     if (post !== undefined) return post;
     // A copy does not carry its post's id. So a copy with the job's sequence and channel is taken to be the job's, unless
     // `found` has the copy's entry, and that entry belongs to another post.
-    const copies = held.copies.filter((copy) => copy.post === job.seq && copy.channel === job.channel);
+    const copies = held.copies.filter((copy) => copy.postSeq === job.seq && copy.channel === job.channel);
     if (held.damaged || copies.some((copy) => !found.some(({ at }) => at === copy.entrySeq))) return 'wanted';
     return unrouted.has(job.seq) && job.seq <= frontier.seq ? 'unknown' : 'unwanted';
   });
