@@ -29,8 +29,8 @@ export async function engineFrames(file: string, count: number) {
   };
   const engine: Engine = { storage, limits: parseLimits({}), now: () => Date.now(), newId: randomId };
   await storage.batch([
-    sql("INSERT INTO workspaces (id, name, key_hash, created_at) VALUES ('w', 'w', 'k', 1)"),
-    sql("INSERT INTO nodes (id, workspace_id, name, token_hash, created_at) VALUES ('n', 'w', 'n', 't', 1)"),
+    sql`INSERT INTO workspaces (id, name, key_hash, created_at) VALUES ('w', 'w', 'k', 1)`,
+    sql`INSERT INTO nodes (id, workspace_id, name, token_hash, created_at) VALUES ('n', 'w', 'n', 't', 1)`,
   ]);
   const journal = { tell: () => undefined };
   const registries = new Registries({ engine, store: sqliteObjectStore(database), journal });

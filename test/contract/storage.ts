@@ -1,6 +1,7 @@
 /** The contract of the storage port, for every realization of it. */
 import { describe, expect, it } from 'vitest';
-import { type Storage, sql } from '../../src/provider/storage/port.ts';
+import type { Storage } from '../../src/provider/storage/port.ts';
+import { sql } from '../support/provider/sql.ts';
 
 const now = 1_700_000_000;
 const workspace = (id: string, key = id) =>

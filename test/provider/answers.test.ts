@@ -1,6 +1,6 @@
 /** A peer may answer every frame that it was sent, however its answers are bunched. */
 import { describe, expect, it } from 'vitest';
-import { sql } from '../../src/provider/storage/port.ts';
+import { sql } from '../support/provider/sql.ts';
 import { until } from '../support/until.ts';
 import { roomy } from './support/bounds.ts';
 import { openInProcess } from './support/in-process-stage.ts';

@@ -3,7 +3,7 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { DeliverFrame } from '../../src/domain/provider/server-frames.ts';
-import { sql } from '../../src/provider/storage/port.ts';
+import { sql } from '../support/provider/sql.ts';
 import { until } from '../support/until.ts';
 import { roomy } from './support/bounds.ts';
 import { openInProcess } from './support/in-process-stage.ts';

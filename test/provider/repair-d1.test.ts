@@ -1,7 +1,8 @@
 /** The repair's SQL as a person runs it, on a real D1: each statement with its values written into it, a step in one batch. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import * as statements from '../../src/provider/repair/statements.ts';
-import { type Statement, sql } from '../../src/provider/storage/port.ts';
+import type { Statement } from '../../src/provider/storage/port.ts';
+import { sql } from '../support/provider/sql.ts';
 import { roomy } from './support/bounds.ts';
 import { Site } from './support/site.ts';
 import { openWorkerd, type WorkerdStage } from './support/workerd-stage.ts';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll } from 'vitest';
-import { sql } from '../../src/provider/storage/port.ts';
 import { storageContract } from '../contract/storage.ts';
+import { sql } from '../support/provider/sql.ts';
 import { openWorkerd, type WorkerdStage } from './support/workerd-stage.ts';
 
 let stage: WorkerdStage;

@@ -31,38 +31,33 @@ export interface AckOutcome {
 }
 
 /** The acks for agents of this provider. CROSS JOIN fixes the join order, so that each name is looked up once. */
-const known = `SELECT a.id, a.name, a.delivery_ack_seq AS cursor, j.value ->> 'upTo' AS up_to,
-    CASE WHEN j.value ->> 'writtenTo' = a.id THEN j.value ->> 'written' ELSE 0 END AS written
-  FROM json_each(?) j CROSS JOIN agents a ON a.workspace_id = ? AND a.name = j.value ->> 'agent' AND a.released_at IS NULL
-  WHERE +a.location_node_id = ? AND +a.provider_name = ?`;
+const knownAcks = (at: ProviderAt, acks: readonly Ack[]): Statement =>
+  sql`SELECT a.id, a.name, a.delivery_ack_seq AS cursor, j.value ->> 'upTo' AS up_to,
+      CASE WHEN j.value ->> 'writtenTo' = a.id THEN j.value ->> 'written' ELSE 0 END AS written
+    FROM json_each(${listed(acks)}) j CROSS JOIN agents a
+      ON a.workspace_id = ${at.workspace} AND a.name = j.value ->> 'agent' AND a.released_at IS NULL
+    WHERE +a.location_node_id = ${at.node} AND +a.provider_name = ${at.provider}`;
 
 /** Builds four statements for the caller's batch. Of several acks for one agent, the highest valid one counts. */
 export function acknowledging(engine: Engine, at: ProviderAt, acks: readonly Ack[]): readonly Statement[] {
-  const asked = [listed(acks), at.workspace, at.node, at.provider];
-  const covered = `FROM (SELECT DISTINCT id, cursor FROM (${known})) k
+  const known = knownAcks(at, acks);
+  const covered = sql`FROM (SELECT DISTINCT id, cursor FROM (${known})) k
     CROSS JOIN deliveries d ON d.agent_id = k.id AND d.seq <= k.cursor AND d.status IN ('queued', 'delivered')`;
   return [
-    sql(
-      `WITH k AS MATERIALIZED (${known})
-       UPDATE agents SET delivery_ack_seq = valid.up_to FROM (
-         SELECT id, max(up_to) AS up_to FROM k WHERE cursor < up_to AND (written >= up_to OR EXISTS (
-           SELECT 1 FROM deliveries d WHERE d.workspace_id = ? AND d.agent_id = k.id
-             AND d.seq >= k.up_to AND d.status IN ('delivered', 'acked') LIMIT 1))
-         GROUP BY id) valid
-       WHERE agents.id = valid.id`,
-      ...asked,
-      at.workspace,
-    ),
-    lookAgain(sql(covered, ...asked)),
-    // One that its node could not pass on has its `dead_lettered_at` already.
-    sql(
-      `UPDATE deliveries SET acked_at = ?, status = iif(dead_lettered_at IS NULL, 'acked', 'dead_lettered'),
-         last_dispatch_error = iif(dead_lettered_at IS NULL, last_dispatch_error, 'skipped')
-       WHERE id IN (SELECT d.id ${covered})`,
-      seconds(engine),
-      ...asked,
-    ),
-    sql(`SELECT DISTINCT id, name, cursor FROM (${known})`, ...asked),
+    sql`WITH k AS MATERIALIZED (${known})
+      UPDATE agents SET delivery_ack_seq = valid.up_to FROM (
+        SELECT id, max(up_to) AS up_to FROM k WHERE cursor < up_to AND (written >= up_to OR EXISTS (
+          SELECT 1 FROM deliveries d WHERE d.workspace_id = ${at.workspace} AND d.agent_id = k.id
+            AND d.seq >= k.up_to AND d.status IN ('delivered', 'acked') LIMIT 1))
+        GROUP BY id) valid
+      WHERE agents.id = valid.id`,
+    lookAgain(covered),
+    // A delivery that its node could not pass on has its `dead_lettered_at` already.
+    sql`UPDATE deliveries SET acked_at = ${seconds(engine)},
+        status = iif(dead_lettered_at IS NULL, 'acked', 'dead_lettered'),
+        last_dispatch_error = iif(dead_lettered_at IS NULL, last_dispatch_error, 'skipped')
+      WHERE id IN (SELECT d.id ${covered})`,
+    sql`SELECT DISTINCT id, name, cursor FROM (${known})`,
   ];
 }
 

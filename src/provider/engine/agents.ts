@@ -19,15 +19,19 @@ export interface AgentSession {
 
 const refused = (code: FrameErrorCode): AgentOutcome => ({ outcome: 'refused', code });
 
+/**
+ * Condition on a row of `agents`: it belongs to this provider, and is not released. Unary plus keeps SQLite from using the
+ * provider's index, so that a statement starts with the agents that it lists.
+ */
+export const isAgentOf = (at: ProviderAt): Statement =>
+  sql`+workspace_id = ${at.workspace} AND +location_node_id = ${at.node} AND +provider_name = ${at.provider}
+    AND released_at IS NULL`;
+
 const byName = (engine: Engine, workspace: string, name: string) =>
   engine.storage.query(
-    sql(
-      `SELECT a.id, a.location_node_id, a.provider_name, b.status AS binding FROM agents a
-         LEFT JOIN agent_node_bindings b ON b.agent_id = a.id AND b.node_id = a.location_node_id
-       WHERE a.workspace_id = ? AND a.name = ? AND a.released_at IS NULL`,
-      workspace,
-      name,
-    ),
+    sql`SELECT a.id, a.location_node_id, a.provider_name, b.status AS binding FROM agents a
+        LEFT JOIN agent_node_bindings b ON b.agent_id = a.id AND b.node_id = a.location_node_id
+      WHERE a.workspace_id = ${workspace} AND a.name = ${name} AND a.released_at IS NULL`,
   );
 
 /**
@@ -50,33 +54,14 @@ export async function registerAgent(
   const token = newToken('at_live');
   const now = seconds(engine);
   const statements = [
-    sql(
-      `INSERT INTO agents (id, workspace_id, name, token_hash, status, location_type, location_node_id, provider_name,
-         origin_node_id, session_ref, invocation_id, resumable, last_seen_at, created_at)
-       VALUES (?, ?, ?, ?, 'online', 'via_node', ?, ?, ?, ?, ?, ?, ?, ?)`,
-      agent,
-      at.workspace,
-      name,
-      await hashToken(token),
-      at.node,
-      at.provider,
-      at.node,
-      session.session ?? null,
-      session.invocation ?? null,
-      session.resumable === true ? 1 : 0,
-      now,
-      now,
-    ),
-    sql(
-      `INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, status, created_at, updated_at)
-       VALUES (?, ?, ?, ?, 'active', ?, ?)`,
-      engine.newId('bind'),
-      at.workspace,
-      agent,
-      at.node,
-      now,
-      now,
-    ),
+    sql`INSERT INTO agents (id, workspace_id, name, token_hash, status, location_type,
+        location_node_id, provider_name, origin_node_id, session_ref, invocation_id,
+        resumable, last_seen_at, created_at)
+      VALUES (${agent}, ${at.workspace}, ${name}, ${await hashToken(token)}, 'online', 'via_node',
+        ${at.node}, ${at.provider}, ${at.node}, ${session.session ?? null}, ${session.invocation ?? null},
+        ${session.resumable === true ? 1 : 0}, ${now}, ${now})`,
+    sql`INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, status, created_at, updated_at)
+      VALUES (${engine.newId('bind')}, ${at.workspace}, ${agent}, ${at.node}, 'active', ${now}, ${now})`,
     ...(joinGeneral ? joinsGeneral(engine, at.workspace, agent) : []),
     eventOf(engine, at.workspace, 'agent.registered', agent),
   ];
@@ -104,19 +89,13 @@ export async function recoverAgent(
   const token = newToken('at_live');
   const [, changed] = await engine.storage.batch([
     eventOf(engine, at.workspace, 'agent.recovered', expected),
-    sql(
-      `UPDATE agents SET token_hash = ?, status = 'online', session_ref = coalesce(?, session_ref),
-         invocation_id = coalesce(?, invocation_id), resumable = coalesce(?, resumable), last_seen_at = ?
-       WHERE id = ? AND location_node_id = ? AND provider_name = ? AND released_at IS NULL RETURNING id`,
-      await hashToken(token),
-      session.session ?? null,
-      session.invocation ?? null,
-      session.resumable === undefined ? null : Number(session.resumable),
-      seconds(engine),
-      expected,
-      at.node,
-      at.provider,
-    ),
+    sql`UPDATE agents SET token_hash = ${await hashToken(token)}, status = 'online',
+        session_ref = coalesce(${session.session ?? null}, session_ref),
+        invocation_id = coalesce(${session.invocation ?? null}, invocation_id),
+        resumable = coalesce(${session.resumable === undefined ? null : Number(session.resumable)}, resumable),
+        last_seen_at = ${seconds(engine)}
+      WHERE id = ${expected} AND location_node_id = ${at.node} AND provider_name = ${at.provider}
+        AND released_at IS NULL RETURNING id`,
   ]);
   if (changed?.length !== 1) return refused('agent_not_found');
   return { outcome: 'done', agent: expected, name, token };
@@ -132,11 +111,8 @@ export async function deregisterAgent(
   { agent, name, again }: { readonly agent: string; readonly name: string | undefined; readonly again: boolean },
 ): Promise<{ readonly outcome: 'done' } | { readonly outcome: 'refused'; readonly code: FrameErrorCode }> {
   const [row] = await engine.storage.query(
-    sql(
-      'SELECT name, location_node_id, provider_name, released_at FROM agents WHERE id = ? AND workspace_id = ?',
-      agent,
-      at.workspace,
-    ),
+    sql`SELECT name, location_node_id, provider_name, released_at FROM agents
+      WHERE id = ${agent} AND workspace_id = ${at.workspace}`,
   );
   const isReleased = numberIn(row, 'released_at') !== undefined;
   if (row === undefined || (isReleased && !again)) return { outcome: 'refused', code: 'agent_not_found' };
@@ -152,52 +128,27 @@ export async function deregisterAgent(
 export function releases(engine: Engine, workspace: string, agent: string): readonly Statement[] {
   const now = seconds(engine);
   return [
-    sql(
-      `UPDATE agents SET status = 'offline', released_at = ? WHERE id = ? AND workspace_id = ? AND released_at IS NULL`,
-      now,
-      agent,
-      workspace,
-    ),
-    sql(
-      `UPDATE agent_node_bindings SET status = 'inactive', updated_at = ? WHERE agent_id = ? AND status = 'active'`,
-      now,
-      agent,
-    ),
-    sql(
-      `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'agent_released'
-       WHERE agent_id = ? AND status IN ('queued', 'delivered')`,
-      now,
-      agent,
-    ),
-    sql('DELETE FROM channel_members WHERE agent_id = ?', agent),
+    sql`UPDATE agents SET status = 'offline', released_at = ${now}
+      WHERE id = ${agent} AND workspace_id = ${workspace} AND released_at IS NULL`,
+    sql`UPDATE agent_node_bindings SET status = 'inactive', updated_at = ${now}
+      WHERE agent_id = ${agent} AND status = 'active'`,
+    sql`UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ${now},
+        last_dispatch_error = 'agent_released'
+      WHERE agent_id = ${agent} AND status IN ('queued', 'delivered')`,
+    sql`DELETE FROM channel_members WHERE agent_id = ${agent}`,
     eventOf(engine, workspace, 'agent.released', agent),
   ];
 }
 
 export const joinsGeneral = (engine: Engine, workspace: string, agent: string): readonly Statement[] => [
-  sql(
-    `INSERT INTO channels (id, workspace_id, name, created_at) VALUES (?, ?, 'general', ?)
-     ON CONFLICT (workspace_id, name) DO NOTHING`,
-    engine.newId('ch'),
-    workspace,
-    seconds(engine),
-  ),
-  sql(
-    `INSERT INTO channel_members (channel_id, agent_id, joined_at)
-     SELECT id, ?, ? FROM channels WHERE workspace_id = ? AND name = 'general'
-     ON CONFLICT (channel_id, agent_id) DO NOTHING`,
-    agent,
-    seconds(engine),
-    workspace,
-  ),
+  sql`INSERT INTO channels (id, workspace_id, name, created_at)
+    VALUES (${engine.newId('ch')}, ${workspace}, 'general', ${seconds(engine)})
+    ON CONFLICT (workspace_id, name) DO NOTHING`,
+  sql`INSERT INTO channel_members (channel_id, agent_id, joined_at)
+    SELECT id, ${agent}, ${seconds(engine)} FROM channels WHERE workspace_id = ${workspace} AND name = 'general'
+    ON CONFLICT (channel_id, agent_id) DO NOTHING`,
 ];
 
 export const eventOf = (engine: Engine, workspace: string, type: string, subject: string): Statement =>
-  sql(
-    'INSERT INTO workspace_events (id, workspace_id, type, subject, created_at) VALUES (?, ?, ?, ?, ?)',
-    engine.newId('ev'),
-    workspace,
-    type,
-    subject,
-    seconds(engine),
-  );
+  sql`INSERT INTO workspace_events (id, workspace_id, type, subject, created_at)
+    VALUES (${engine.newId('ev')}, ${workspace}, ${type}, ${subject}, ${seconds(engine)})`;

@@ -5,6 +5,7 @@
  */
 import { settled } from '../../domain/provider/cursors.ts';
 import { numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
+import { isAgentOf } from './agents.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 
 export interface Certificate {
@@ -14,36 +15,25 @@ export interface Certificate {
   readonly skipped: number;
 }
 
-const lowestActive = `(SELECT min(d.seq) FROM deliveries d
+const lowestActive = sql`(SELECT min(d.seq) FROM deliveries d
   WHERE d.agent_id = agents.id AND d.seq > agents.delivery_ack_seq AND d.status IN ('queued', 'delivered'))`;
-const settledSeq = `coalesce(${lowestActive} - 1, delivery_seq)`;
+const settledSeq = sql`coalesce(${lowestActive} - 1, delivery_seq)`;
 
 /** Builds three statements for the caller's batch. `ids` is a JSON list. */
 export function certifying(engine: Engine, at: ProviderAt, ids: string): readonly Statement[] {
-  const members = `id IN (SELECT value FROM json_each(?)) AND +workspace_id = ? AND +location_node_id = ?
-    AND +provider_name = ? AND released_at IS NULL`;
-  const location = [ids, at.workspace, at.node, at.provider];
+  const members = sql`id IN (SELECT value FROM json_each(${ids})) AND ${isAgentOf(at)}`;
+  const now = seconds(engine);
   return [
-    sql(
-      `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'expired'
-       WHERE id IN (SELECT d.id FROM json_each(?) j CROSS JOIN deliveries d ON d.agent_id = j.value
-         AND d.status IN ('queued', 'delivered') AND d.seq < coalesce((
-           SELECT kept.seq FROM deliveries kept WHERE kept.agent_id = j.value AND kept.status IN ('queued', 'delivered')
-             AND (kept.expires_at IS NULL OR kept.expires_at > ?) ORDER BY kept.seq LIMIT 1), ?))`,
-      seconds(engine),
-      ids,
-      seconds(engine),
-      Number.MAX_SAFE_INTEGER,
-    ),
-    sql(
-      `SELECT id, delivery_ack_seq, delivery_seq, ${lowestActive} AS lowest FROM agents WHERE ${members}`,
-      ...location,
-    ),
-    sql(
-      `UPDATE agents SET skipped_seqs = skipped_seqs + ${settledSeq} - delivery_ack_seq, delivery_ack_seq = ${settledSeq}
-       WHERE ${members} AND ${settledSeq} > delivery_ack_seq`,
-      ...location,
-    ),
+    sql`UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ${now}, last_dispatch_error = 'expired'
+      WHERE id IN (SELECT d.id FROM json_each(${ids}) j CROSS JOIN deliveries d ON d.agent_id = j.value
+        AND d.status IN ('queued', 'delivered') AND d.seq < coalesce((
+          SELECT kept.seq FROM deliveries kept WHERE kept.agent_id = j.value AND kept.status IN ('queued', 'delivered')
+            AND (kept.expires_at IS NULL OR kept.expires_at > ${now}) ORDER BY kept.seq LIMIT 1),
+          ${Number.MAX_SAFE_INTEGER}))`,
+    sql`SELECT id, delivery_ack_seq, delivery_seq, ${lowestActive} AS lowest FROM agents WHERE ${members}`,
+    sql`UPDATE agents SET skipped_seqs = skipped_seqs + ${settledSeq} - delivery_ack_seq,
+        delivery_ack_seq = ${settledSeq}
+      WHERE ${members} AND ${settledSeq} > delivery_ack_seq`,
   ];
 }
 
@@ -70,14 +60,10 @@ export async function certify(
 /** Lists all agents of a provider that does not use cursors (an older peer). They are all ready once it registers. */
 export async function agentsOf(engine: Engine, at: ProviderAt): Promise<readonly string[]> {
   const rows = await engine.storage.query(
-    sql(
-      `SELECT a.id FROM agents a JOIN agent_node_bindings b
-         ON b.agent_id = a.id AND b.node_id = a.location_node_id AND b.status = 'active'
-       WHERE a.workspace_id = ? AND a.location_node_id = ? AND a.provider_name = ? AND a.released_at IS NULL`,
-      at.workspace,
-      at.node,
-      at.provider,
-    ),
+    sql`SELECT a.id FROM agents a JOIN agent_node_bindings b
+        ON b.agent_id = a.id AND b.node_id = a.location_node_id AND b.status = 'active'
+      WHERE a.workspace_id = ${at.workspace} AND a.location_node_id = ${at.node} AND a.provider_name = ${at.provider}
+        AND a.released_at IS NULL`,
   );
   return rows.map((row) => textIn(row, 'id') ?? '');
 }

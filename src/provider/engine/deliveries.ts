@@ -22,8 +22,10 @@ export interface Wanted {
   readonly again: boolean;
 }
 
-// Unary plus keeps SQLite from using the provider's index, so that it starts with the wanted agents.
-const AT_LOCATION = `+a.workspace_id = ? AND +a.location_node_id = ? AND +a.provider_name = ? AND a.released_at IS NULL`;
+/** Like `isAgentOf`, for a join in which `agents` is `a`. */
+const atLocation = (at: ProviderAt): Statement =>
+  sql`+a.workspace_id = ${at.workspace} AND +a.location_node_id = ${at.node} AND +a.provider_name = ${at.provider}
+    AND a.released_at IS NULL`;
 
 /** The due rows of one agent. Undefined if it has some, but the page had no room for them. */
 export type Page = readonly DueRow[] | undefined;
@@ -45,7 +47,7 @@ export async function duePage(
 ): Promise<{ readonly pages: readonly Page[]; readonly riding: readonly (readonly Row[])[] }> {
   const { wanted, rows, written } = asked;
   const share = Math.max(1, Math.floor(rows / wanted.length));
-  const read = sql(DUE, engine.limits.pageBytes, listed(wanted), share, at.workspace, at.node, at.provider);
+  const read = selectDue(engine, at, wanted, share);
   const writes = [...asked.riding, ...(written.length > 0 ? [deliveredMark(engine, written)] : [])];
   const results =
     writes.length === 0 ? [await engine.storage.query(read)] : await engine.storage.batch([...writes, read]);
@@ -58,19 +60,23 @@ export async function duePage(
   return { pages: [...pages.values()], riding: results.slice(0, asked.riding.length) };
 }
 
-/** Rows beyond the byte limit come without `data`. `octet_length` does not load the text that it measures. */
-const DUE = `SELECT id, seq, status, mode, message_id, agent_id, agent_name, type, created_at,
-    CASE WHEN ahead < ? THEN (SELECT data FROM messages WHERE rowid = message_row) END AS data
-  FROM (SELECT *, sum(bytes) OVER (ORDER BY turn, seq) - bytes AS ahead FROM (
-    SELECT j.key AS turn, d.id, d.seq, d.status, d.mode, d.message_id, d.agent_id, a.name AS agent_name, m.type,
-      m.created_at, m.rowid AS message_row, octet_length(m.data) AS bytes
-    FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value ->> 'agent'
-      CROSS JOIN deliveries d ON d.rowid IN (SELECT d.rowid FROM deliveries d WHERE d.agent_id = a.id
-        AND d.seq > max(a.delivery_ack_seq, j.value ->> 'after') AND d.status IN ('queued', 'delivered')
-        AND (j.value ->> 'again' = 1 OR d.status = 'queued') ORDER BY d.seq LIMIT ?)
-      CROSS JOIN messages m ON m.id = d.message_id
-    WHERE ${AT_LOCATION}))
-  ORDER BY turn, seq`;
+/**
+ * Selects up to `share` due rows of each wanted agent. Rows beyond the byte limit come without `data`. `octet_length` does
+ * not load the text that it measures.
+ */
+const selectDue = (engine: Engine, at: ProviderAt, wanted: readonly Wanted[], share: number): Statement =>
+  sql`SELECT id, seq, status, mode, message_id, agent_id, agent_name, type, created_at,
+      CASE WHEN ahead < ${engine.limits.pageBytes} THEN (SELECT data FROM messages WHERE rowid = message_row) END AS data
+    FROM (SELECT *, sum(bytes) OVER (ORDER BY turn, seq) - bytes AS ahead FROM (
+      SELECT j.key AS turn, d.id, d.seq, d.status, d.mode, d.message_id, d.agent_id, a.name AS agent_name, m.type,
+        m.created_at, m.rowid AS message_row, octet_length(m.data) AS bytes
+      FROM json_each(${listed(wanted)}) j CROSS JOIN agents a ON a.id = j.value ->> 'agent'
+        CROSS JOIN deliveries d ON d.rowid IN (SELECT d.rowid FROM deliveries d WHERE d.agent_id = a.id
+          AND d.seq > max(a.delivery_ack_seq, j.value ->> 'after') AND d.status IN ('queued', 'delivered')
+          AND (j.value ->> 'again' = 1 OR d.status = 'queued') ORDER BY d.seq LIMIT ${share})
+        CROSS JOIN messages m ON m.id = d.message_id
+      WHERE ${atLocation(at)}))
+    ORDER BY turn, seq`;
 
 const dueRow = (row: Row): DueRow => {
   const agent = textIn(row, 'agent_id') ?? '';
@@ -126,13 +132,11 @@ export async function dueRanges(
   wanted: readonly Wanted[],
 ): Promise<ReadonlyMap<string, { readonly first: number; readonly last: number }>> {
   const rows = await engine.storage.query(
-    sql(
-      `SELECT a.id, a.delivery_seq AS last, (SELECT d.seq FROM deliveries d WHERE d.agent_id = a.id
-           AND d.seq > j.value ->> 'after' AND d.status IN ('queued', 'delivered')
-           AND (j.value ->> 'again' = 1 OR d.status = 'queued') ORDER BY d.seq LIMIT 1) AS first
-       FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value ->> 'agent' WHERE a.delivery_seq > a.delivery_ack_seq`,
-      listed(wanted),
-    ),
+    sql`SELECT a.id, a.delivery_seq AS last, (SELECT d.seq FROM deliveries d WHERE d.agent_id = a.id
+          AND d.seq > j.value ->> 'after' AND d.status IN ('queued', 'delivered')
+          AND (j.value ->> 'again' = 1 OR d.status = 'queued') ORDER BY d.seq LIMIT 1) AS first
+      FROM json_each(${listed(wanted)}) j CROSS JOIN agents a ON a.id = j.value ->> 'agent'
+      WHERE a.delivery_seq > a.delivery_ack_seq`,
   );
   const due = rows.filter(({ first }) => first !== null);
   return new Map(due.map(({ id, first, last }) => [String(id), { first: Number(first), last: Number(last) }]));
@@ -153,17 +157,11 @@ export async function standingOf(
   wanted: readonly Wanted[],
 ): Promise<ReadonlyMap<string, Standing>> {
   const rows = await engine.storage.query(
-    sql(
-      `SELECT a.id, a.delivery_ack_seq AS cursor, a.delivery_seq > a.delivery_ack_seq AS waiting,
-         CASE WHEN a.delivery_seq > a.delivery_ack_seq THEN (SELECT d.seq FROM deliveries d WHERE d.agent_id = a.id
-           AND d.seq > max(a.delivery_ack_seq, j.value ->> 'after') AND d.status IN ('queued', 'delivered')
-           AND d.status = 'queued' ORDER BY d.seq LIMIT 1) END AS queued
-       FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value ->> 'agent' WHERE ${AT_LOCATION}`,
-      listed(wanted),
-      at.workspace,
-      at.node,
-      at.provider,
-    ),
+    sql`SELECT a.id, a.delivery_ack_seq AS cursor, a.delivery_seq > a.delivery_ack_seq AS waiting,
+        CASE WHEN a.delivery_seq > a.delivery_ack_seq THEN (SELECT d.seq FROM deliveries d WHERE d.agent_id = a.id
+          AND d.seq > max(a.delivery_ack_seq, j.value ->> 'after') AND d.status IN ('queued', 'delivered')
+          AND d.status = 'queued' ORDER BY d.seq LIMIT 1) END AS queued
+      FROM json_each(${listed(wanted)}) j CROSS JOIN agents a ON a.id = j.value ->> 'agent' WHERE ${atLocation(at)}`,
   );
   return new Map(
     rows.map(({ id, cursor, waiting, queued }) => [
@@ -179,29 +177,22 @@ export async function markDelivered(engine: Engine, ids: readonly string[]): Pro
 }
 
 export const deliveredMark = (engine: Engine, ids: readonly string[]): Statement =>
-  marking(engine, 'SELECT value FROM json_each(?)', ids);
+  marking(engine, sql`SELECT value FROM json_each(${listed(ids)})`);
 
-const marking = (engine: Engine, ids: string, list: readonly unknown[]): Statement =>
-  sql(
-    `UPDATE deliveries SET status = 'delivered', delivered_at = ?, dispatch_attempts = dispatch_attempts + 1,
-       last_dispatch_error = NULL, next_attempt_at = NULL
-     WHERE id IN (${ids}) AND status = 'queued'`,
-    seconds(engine),
-    listed(list),
-  );
+/** Marks as delivered the queued rows among those whose ids the statement `ids` selects. */
+const marking = (engine: Engine, ids: Statement): Statement =>
+  sql`UPDATE deliveries SET status = 'delivered', delivered_at = ${seconds(engine)},
+      dispatch_attempts = dispatch_attempts + 1, last_dispatch_error = NULL, next_attempt_at = NULL
+    WHERE id IN (${ids}) AND status = 'queued'`;
 
 /** Records why rows are still queued. */
 export const refusedMark = (
   engine: Engine,
   refused: readonly { readonly id: string; readonly reason: string }[],
 ): Statement =>
-  sql(
-    `UPDATE deliveries SET dispatch_attempts = dispatch_attempts + 1, last_dispatch_error = j.value ->> 'reason',
-       next_attempt_at = ?
-     FROM json_each(?) j WHERE deliveries.id = j.value ->> 'id' AND deliveries.status = 'queued'`,
-    seconds(engine) + Math.ceil(engine.limits.retryMs / 1000),
-    listed(refused),
-  );
+  sql`UPDATE deliveries SET dispatch_attempts = dispatch_attempts + 1, last_dispatch_error = j.value ->> 'reason',
+      next_attempt_at = ${seconds(engine) + Math.ceil(engine.limits.retryMs / 1000)}
+    FROM json_each(${listed(refused)}) j WHERE deliveries.id = j.value ->> 'id' AND deliveries.status = 'queued'`;
 
 export interface Unacknowledged {
   readonly agent: string;
@@ -221,20 +212,15 @@ export async function unacknowledged(
   const [, rows = []] = await engine.storage.batch([
     marking(
       engine,
-      `SELECT d.id FROM json_each(?) j CROSS JOIN deliveries d ON d.agent_id = j.value ->> 'agent'
-         AND d.seq <= j.value ->> 'sent' AND d.status IN ('queued', 'delivered')`,
-      written,
+      sql`SELECT d.id FROM json_each(${listed(written)}) j CROSS JOIN deliveries d ON d.agent_id = j.value ->> 'agent'
+        AND d.seq <= j.value ->> 'sent' AND d.status IN ('queued', 'delivered')`,
     ),
-    sql(
-      `SELECT d.agent_id, d.seq, octet_length(m.data) + 300 AS bytes
-       FROM json_each(?) j JOIN agents a ON a.id = j.value ->> 'agent'
-         JOIN deliveries d ON d.agent_id = a.id AND d.seq > a.delivery_ack_seq AND d.seq <= j.value ->> 'upTo'
-           AND d.status IN ('queued', 'delivered')
-         JOIN messages m ON m.id = d.message_id
-       WHERE d.status = 'delivered' LIMIT ?`,
-      listed(written),
-      limit,
-    ),
+    sql`SELECT d.agent_id, d.seq, octet_length(m.data) + 300 AS bytes
+      FROM json_each(${listed(written)}) j JOIN agents a ON a.id = j.value ->> 'agent'
+        JOIN deliveries d ON d.agent_id = a.id AND d.seq > a.delivery_ack_seq AND d.seq <= j.value ->> 'upTo'
+          AND d.status IN ('queued', 'delivered')
+        JOIN messages m ON m.id = d.message_id
+      WHERE d.status = 'delivered' LIMIT ${limit}`,
   ]);
   return rows.map((row) => ({
     agent: textIn(row, 'agent_id') ?? '',

@@ -4,7 +4,7 @@ import { eventOf, joinsGeneral, releases } from './agents.ts';
 import { type Engine, seconds } from './engine.ts';
 import { hashToken, newToken } from './keys.ts';
 
-const columns = `id, name, type, metadata, status, location_type, location_node_id, provider_name, delivery_ack_seq,
+const columns = sql`id, name, type, metadata, status, location_type, location_node_id, provider_name, delivery_ack_seq,
   delivery_seq, created_at, profile, stuck_seq, stuck_since`;
 
 /** The public fields of an agent; never its token. */
@@ -39,18 +39,9 @@ export async function createAgent(
   const token = newToken('at_live');
   try {
     await engine.storage.batch([
-      sql(
-        `INSERT INTO agents (id, workspace_id, name, type, metadata, profile, token_hash, created_at)
-         VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
-        id,
-        request.workspace,
-        request.name,
-        request.type,
-        JSON.stringify(request.metadata),
-        JSON.stringify(request.profile ?? {}),
-        await hashToken(token),
-        seconds(engine),
-      ),
+      sql`INSERT INTO agents (id, workspace_id, name, type, metadata, profile, token_hash, created_at)
+        VALUES (${id}, ${request.workspace}, ${request.name}, ${request.type}, ${JSON.stringify(request.metadata)},
+          ${JSON.stringify(request.profile ?? {})}, ${await hashToken(token)}, ${seconds(engine)})`,
       ...(request.joinGeneral ? joinsGeneral(engine, request.workspace, id) : []),
       eventOf(engine, request.workspace, 'agent.created', id),
     ]);
@@ -63,7 +54,7 @@ export async function createAgent(
 
 export async function findAgent(engine: Engine, { workspace, name }: { workspace: string; name: string }) {
   const [row] = await engine.storage.query(
-    sql(`SELECT ${columns} FROM agents WHERE workspace_id = ? AND name = ? AND released_at IS NULL`, workspace, name),
+    sql`SELECT ${columns} FROM agents WHERE workspace_id = ${workspace} AND name = ${name} AND released_at IS NULL`,
   );
   return row && shown(row);
 }
@@ -71,7 +62,7 @@ export async function findAgent(engine: Engine, { workspace, name }: { workspace
 /** Returns undefined if no agent has this name. */
 export async function agentIdOf(engine: Engine, workspace: string, name: string): Promise<string | undefined> {
   const [row] = await engine.storage.query(
-    sql('SELECT id FROM agents WHERE workspace_id = ? AND name = ? AND released_at IS NULL', workspace, name),
+    sql`SELECT id FROM agents WHERE workspace_id = ${workspace} AND name = ${name} AND released_at IS NULL`,
   );
   return textIn(row, 'id');
 }
@@ -89,17 +80,12 @@ export async function changeAgent(
   },
 ) {
   const [rows] = await engine.storage.batch([
-    sql(
-      `UPDATE agents SET type = coalesce(?, type), metadata = coalesce(?, metadata), status = coalesce(?, status),
-         profile = json_patch(profile, ?)
-       WHERE workspace_id = ? AND name = ? AND released_at IS NULL RETURNING ${columns}`,
-      request.type ?? null,
-      request.metadata === undefined ? null : JSON.stringify(request.metadata),
-      request.status ?? null,
-      JSON.stringify({ persona: request.persona }),
-      request.workspace,
-      request.name,
-    ),
+    sql`UPDATE agents SET type = coalesce(${request.type ?? null}, type),
+        metadata = coalesce(${request.metadata === undefined ? null : JSON.stringify(request.metadata)}, metadata),
+        status = coalesce(${request.status ?? null}, status),
+        profile = json_patch(profile, ${JSON.stringify({ persona: request.persona })})
+      WHERE workspace_id = ${request.workspace} AND name = ${request.name} AND released_at IS NULL
+      RETURNING ${columns}`,
   ]);
   const row = rows?.[0];
   return row && shown(row);
@@ -116,19 +102,11 @@ export async function rotateToken(
   const token = newToken('at_live');
   const event = engine.newId('ev');
   const [changed] = await engine.storage.batch([
-    sql(
-      'UPDATE agents SET token_hash = ? WHERE id = ? AND released_at IS NULL RETURNING id',
-      await hashToken(token),
-      agent,
-    ),
-    sql(
-      `INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
-       SELECT ?, workspace_id, 'agent.token_rotated', id, ?, ? FROM agents WHERE id = ? AND released_at IS NULL`,
-      event,
-      JSON.stringify(detail),
-      seconds(engine),
-      agent,
-    ),
+    sql`UPDATE agents SET token_hash = ${await hashToken(token)}
+      WHERE id = ${agent} AND released_at IS NULL RETURNING id`,
+    sql`INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
+      SELECT ${event}, workspace_id, 'agent.token_rotated', id, ${JSON.stringify(detail)}, ${seconds(engine)}
+      FROM agents WHERE id = ${agent} AND released_at IS NULL`,
   ]);
   return changed?.length === 1 ? { token, event } : undefined;
 }
@@ -144,26 +122,24 @@ export async function releaseAgent(
   engine: Engine,
   { workspace, name, tokenHash }: { workspace: string; name: string; tokenHash?: string | undefined },
 ): Promise<ReleaseOutcome> {
-  const named = 'SELECT id, location_node_id, token_hash FROM agents WHERE workspace_id = ? AND name = ?';
-  const [live] = await engine.storage.query(sql(`${named} AND released_at IS NULL`, workspace, name));
+  const named = sql`SELECT id, location_node_id, token_hash FROM agents
+    WHERE workspace_id = ${workspace} AND name = ${name}`;
+  const [live] = await engine.storage.query(sql`${named} AND released_at IS NULL`);
   if (live !== undefined && (tokenHash === undefined || tokenHash === live.token_hash)) {
     const id = String(live.id);
     await engine.storage.batch(releases(engine, workspace, id));
     return { outcome: 'released', id, node: textIn(live, 'location_node_id') };
   }
   const [before] = await engine.storage.query(
-    sql(
-      `${named} AND released_at IS NOT NULL AND token_hash = coalesce(?, token_hash) ORDER BY released_at DESC LIMIT 1`,
-      workspace,
-      name,
-      live === undefined ? null : (tokenHash ?? null),
-    ),
+    sql`${named} AND released_at IS NOT NULL
+      AND token_hash = coalesce(${live === undefined ? null : (tokenHash ?? null)}, token_hash)
+      ORDER BY released_at DESC LIMIT 1`,
   );
   if (before !== undefined) return { outcome: 'released_before', id: String(before.id) };
   return { outcome: live === undefined ? 'unknown' : 'other_token' };
 }
 
 export async function findWorkspace(engine: Engine, id: string): Promise<Row> {
-  const [row = {}] = await engine.storage.query(sql('SELECT id, name, created_at FROM workspaces WHERE id = ?', id));
+  const [row = {}] = await engine.storage.query(sql`SELECT id, name, created_at FROM workspaces WHERE id = ${id}`);
   return row;
 }

@@ -11,9 +11,10 @@
 import type { InventoryMember } from '../../domain/provider/frames.ts';
 import { type DeclarationFault, type DeclaredAgent, declarationFault } from '../../domain/provider/readiness.ts';
 import { listed, numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
+import { isAgentOf } from './agents.ts';
 import { type Certificate, certificates, certifying } from './certify.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
-import { OPEN } from './invocations.ts';
+import { dispatchedTo, OPEN } from './invocations.ts';
 import { adoptAgents } from './nodes.ts';
 
 export interface InventoryOutcome {
@@ -69,16 +70,12 @@ export async function syncInventory(
 
 const read = (engine: Engine, at: ProviderAt, members: readonly InventoryMember[]): Promise<readonly Row[]> =>
   engine.storage.query(
-    sql(
-      `SELECT a.id, a.name, a.location_node_id, a.provider_name, a.released_at, b.status AS binding, a.status,
-         a.session_ref, a.invocation_id, a.delivery_ack_seq, a.delivery_seq, a.origin_node_id
-       FROM json_each(?) j JOIN agents a ON a.id = j.value
-         LEFT JOIN agent_node_bindings b ON b.agent_id = a.id AND b.node_id = ?
-       WHERE a.workspace_id = ?`,
-      listed([...new Set(members.map((member) => member.agent_id))]),
-      at.node,
-      at.workspace,
-    ),
+    sql`SELECT a.id, a.name, a.location_node_id, a.provider_name, a.released_at, b.status AS binding, a.status,
+        a.session_ref, a.invocation_id, a.delivery_ack_seq, a.delivery_seq, a.origin_node_id
+      FROM json_each(${listed([...new Set(members.map((member) => member.agent_id))])}) j
+        JOIN agents a ON a.id = j.value
+        LEFT JOIN agent_node_bindings b ON b.agent_id = a.id AND b.node_id = ${at.node}
+      WHERE a.workspace_id = ${at.workspace}`,
   );
 
 const differs = (member: InventoryMember, row: Row | undefined): boolean =>
@@ -101,38 +98,19 @@ function statements(
   members: readonly InventoryMember[],
   changed: readonly InventoryMember[],
 ): readonly Statement[] {
-  const here = 'workspace_id = ? AND location_node_id = ? AND provider_name = ? AND released_at IS NULL';
-  // Unary plus keeps SQLite from using the provider's index, so that it starts with the listed agents.
-  const listedHere = '+workspace_id = ? AND +location_node_id = ? AND +provider_name = ? AND released_at IS NULL';
-  const location = [at.workspace, at.node, at.provider];
   const ids = listed(members.map((member) => member.agent_id));
+  const withInvocation = listed(members.filter((member) => member.invocation_id !== undefined));
   return [
-    sql(
-      `UPDATE agents SET status = 'offline' WHERE ${here} AND status <> 'offline'
-         AND id NOT IN (SELECT value FROM json_each(?))`,
-      ...location,
-      ids,
-    ),
-    sql(
-      `UPDATE agents SET status = 'online', last_seen_at = ?, session_ref = coalesce(j.value ->> 'session_ref', session_ref),
-         invocation_id = coalesce(j.value ->> 'invocation_id', invocation_id)
-       FROM json_each(?) j WHERE agents.id = j.value ->> 'agent_id' AND ${listedHere}`,
-      seconds(engine),
-      listed(changed),
-      ...location,
-    ),
-    sql(
-      `UPDATE action_invocations SET status = 'completed', completed_at = ?
-       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND status = 'dispatched'
-         AND id IN (SELECT value ->> 'invocation_id' FROM json_each(?)) RETURNING id`,
-      seconds(engine),
-      ...location,
-      listed(members.filter((member) => member.invocation_id !== undefined)),
-    ),
-    sql(
-      `SELECT count(*) AS n FROM action_invocations
-       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND ${OPEN} AND status = 'dispatched'`,
-      ...location,
-    ),
+    sql`UPDATE agents SET status = 'offline'
+      WHERE workspace_id = ${at.workspace} AND location_node_id = ${at.node} AND provider_name = ${at.provider}
+        AND released_at IS NULL AND status <> 'offline' AND id NOT IN (SELECT value FROM json_each(${ids}))`,
+    sql`UPDATE agents SET status = 'online', last_seen_at = ${seconds(engine)},
+        session_ref = coalesce(j.value ->> 'session_ref', session_ref),
+        invocation_id = coalesce(j.value ->> 'invocation_id', invocation_id)
+      FROM json_each(${listed(changed)}) j WHERE agents.id = j.value ->> 'agent_id' AND ${isAgentOf(at)}`,
+    sql`UPDATE action_invocations SET status = 'completed', completed_at = ${seconds(engine)}
+      WHERE ${dispatchedTo(at)} AND status = 'dispatched'
+        AND id IN (SELECT value ->> 'invocation_id' FROM json_each(${withInvocation})) RETURNING id`,
+    sql`SELECT count(*) AS n FROM action_invocations WHERE ${dispatchedTo(at)} AND ${OPEN} AND status = 'dispatched'`,
   ];
 }

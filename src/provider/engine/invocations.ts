@@ -8,8 +8,16 @@ import { listed, type Row, type Statement, sql, textIn } from '../storage/port.t
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 
 /** SQLite uses the partial index of open invocations only if a query repeats its condition. */
-export const OPEN = "status IN ('pending', 'dispatched')";
-const pending = `workspace_id = ? AND node_id = ? AND provider_name = ? AND ${OPEN} AND status = 'pending'`;
+export const OPEN: Statement = sql`status IN ('pending', 'dispatched')`;
+
+/** Condition: the invocation waits to be sent to this provider. */
+const pendingFor = (at: ProviderAt): Statement =>
+  sql`workspace_id = ${at.workspace} AND node_id = ${at.node} AND provider_name = ${at.provider}
+    AND ${OPEN} AND status = 'pending'`;
+
+/** Condition: the invocation was dispatched to this provider. It may have ended since. */
+export const dispatchedTo = (at: ProviderAt): Statement =>
+  sql`workspace_id = ${at.workspace} AND node_id = ${at.node} AND dispatched_provider = ${at.provider}`;
 
 /** Queues an invocation for the provider that serves the action on that node. Returns undefined if none does. */
 export async function invoke(
@@ -24,20 +32,12 @@ export async function invoke(
 ): Promise<{ readonly id: string; readonly provider: string } | undefined> {
   const id = engine.newId('inv');
   const [rows] = await engine.storage.batch([
-    sql(
-      `INSERT INTO action_invocations
-         (id, workspace_id, node_id, provider_name, action, input, agent_id, agent_name, created_at)
-       SELECT ?, workspace_id, node_id, provider_name, name, ?, ?, ?, ? FROM actions
-       WHERE workspace_id = ? AND node_id = ? AND name = ? RETURNING provider_name`,
-      id,
-      JSON.stringify(request.input ?? null),
-      request.agent?.id ?? null,
-      request.agent?.name ?? null,
-      seconds(engine),
-      request.workspace,
-      request.node,
-      request.action,
-    ),
+    sql`INSERT INTO action_invocations
+        (id, workspace_id, node_id, provider_name, action, input, agent_id, agent_name, created_at)
+      SELECT ${id}, workspace_id, node_id, provider_name, name, ${JSON.stringify(request.input ?? null)},
+        ${request.agent?.id ?? null}, ${request.agent?.name ?? null}, ${seconds(engine)} FROM actions
+      WHERE workspace_id = ${request.workspace} AND node_id = ${request.node} AND name = ${request.action}
+      RETURNING provider_name`,
   ]);
   const provider = textIn(rows?.[0], 'provider_name');
   return provider === undefined ? undefined : { id, provider };
@@ -48,16 +48,10 @@ export async function invoke(
  * Providers find a worker by name, so it ends when the name has a new agent that is on this node or may come to it.
  */
 const cancelling = (engine: Engine, at: ProviderAt): Statement =>
-  sql(
-    `UPDATE action_invocations AS i SET status = 'cancelled', completed_at = ?
-     WHERE ${pending} AND EXISTS (SELECT 1 FROM agents a WHERE a.id = i.agent_id AND a.released_at IS NOT NULL)
-       AND (action <> 'release' OR EXISTS (SELECT 1 FROM agents a WHERE a.workspace_id = i.workspace_id
-         AND a.name = i.agent_name AND a.released_at IS NULL AND coalesce(a.location_node_id, i.node_id) = i.node_id))`,
-    seconds(engine),
-    at.workspace,
-    at.node,
-    at.provider,
-  );
+  sql`UPDATE action_invocations AS i SET status = 'cancelled', completed_at = ${seconds(engine)}
+    WHERE ${pendingFor(at)} AND EXISTS (SELECT 1 FROM agents a WHERE a.id = i.agent_id AND a.released_at IS NOT NULL)
+      AND (action <> 'release' OR EXISTS (SELECT 1 FROM agents a WHERE a.workspace_id = i.workspace_id
+        AND a.name = i.agent_name AND a.released_at IS NULL AND coalesce(a.location_node_id, i.node_id) = i.node_id))`;
 
 /** Marks up to `limit` pending invocations as dispatched, in one write. The caller sends the returned frames. */
 export async function takePending(
@@ -68,17 +62,10 @@ export async function takePending(
 ): Promise<readonly InvokeFrame[]> {
   const [, rows] = await engine.storage.batch([
     cancelling(engine, at),
-    sql(
-      `UPDATE action_invocations SET status = 'dispatched', dispatched_provider = provider_name,
-         attempts = attempts + 1, dispatched_at = ?
-       WHERE id IN (SELECT id FROM action_invocations WHERE ${pending} ORDER BY created_at, id LIMIT ?)
-       RETURNING id, action, input, agent_id, agent_name`,
-      takenAt,
-      at.workspace,
-      at.node,
-      at.provider,
-      limit,
-    ),
+    sql`UPDATE action_invocations SET status = 'dispatched', dispatched_provider = provider_name,
+        attempts = attempts + 1, dispatched_at = ${takenAt}
+      WHERE id IN (SELECT id FROM action_invocations WHERE ${pendingFor(at)} ORDER BY created_at, id LIMIT ${limit})
+      RETURNING id, action, input, agent_id, agent_name`,
   ]);
   return (rows ?? []).map(invokeFrame);
 }
@@ -87,14 +74,10 @@ export async function takePending(
 export async function takeInvocation(engine: Engine, at: ProviderAt, id: string): Promise<InvokeFrame | undefined> {
   const [, rows] = await engine.storage.batch([
     cancelling(engine, at),
-    sql(
-      `UPDATE action_invocations SET status = 'dispatched', dispatched_provider = provider_name,
-         attempts = attempts + 1, dispatched_at = ?
-       WHERE id = ? AND workspace_id = ? AND status = 'pending' RETURNING id, action, input, agent_id, agent_name`,
-      seconds(engine),
-      id,
-      at.workspace,
-    ),
+    sql`UPDATE action_invocations SET status = 'dispatched', dispatched_provider = provider_name,
+        attempts = attempts + 1, dispatched_at = ${seconds(engine)}
+      WHERE id = ${id} AND workspace_id = ${at.workspace} AND status = 'pending'
+      RETURNING id, action, input, agent_id, agent_name`,
   ]);
   const row = rows?.[0];
   return row && invokeFrame(row);
@@ -115,9 +98,7 @@ const invokeFrame = (row: Row): InvokeFrame => {
 };
 
 export async function hasPending(engine: Engine, at: ProviderAt): Promise<boolean> {
-  const rows = await engine.storage.query(
-    sql(`SELECT 1 FROM action_invocations WHERE ${pending} LIMIT 1`, at.workspace, at.node, at.provider),
-  );
+  const rows = await engine.storage.query(sql`SELECT 1 FROM action_invocations WHERE ${pendingFor(at)} LIMIT 1`);
   return rows.length > 0;
 }
 
@@ -129,14 +110,10 @@ export async function returnPending(
   takenAt?: number,
 ): Promise<void> {
   await engine.storage.batch([
-    sql(
-      `UPDATE action_invocations SET status = 'pending', dispatched_provider = NULL
-       WHERE workspace_id = ? AND status = 'dispatched' AND id IN (SELECT value FROM json_each(?))
-         AND dispatched_at IS coalesce(?, dispatched_at)`,
-      at.workspace,
-      listed(ids),
-      takenAt ?? null,
-    ),
+    sql`UPDATE action_invocations SET status = 'pending', dispatched_provider = NULL
+      WHERE workspace_id = ${at.workspace} AND status = 'dispatched'
+        AND id IN (SELECT value FROM json_each(${listed(ids)}))
+        AND dispatched_at IS coalesce(${takenAt ?? null}, dispatched_at)`,
   ]);
 }
 
@@ -148,19 +125,10 @@ export async function settleInvocation(
 ): Promise<'counted' | 'unknown'> {
   const value = JSON.stringify(result.value ?? null);
   const [rows] = await engine.storage.batch([
-    sql(
-      `UPDATE action_invocations SET status = ?, output = ?, error = ?, completed_at = ?
-       WHERE id = ? AND workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND status = 'dispatched'
-       RETURNING id`,
-      result.end === 'output' ? 'completed' : 'failed',
-      result.end === 'output' ? value : null,
-      result.end === 'error' ? value : null,
-      seconds(engine),
-      result.invocation,
-      at.workspace,
-      at.node,
-      at.provider,
-    ),
+    sql`UPDATE action_invocations SET status = ${result.end === 'output' ? 'completed' : 'failed'},
+        output = ${result.end === 'output' ? value : null}, error = ${result.end === 'error' ? value : null},
+        completed_at = ${seconds(engine)}
+      WHERE id = ${result.invocation} AND ${dispatchedTo(at)} AND status = 'dispatched' RETURNING id`,
   ]);
   return rows?.length === 1 ? 'counted' : 'unknown';
 }
@@ -168,12 +136,7 @@ export async function settleInvocation(
 /** After another connection took over the provider, makes the invocations of the old one pending again. */
 export async function reschedule(engine: Engine, at: ProviderAt): Promise<void> {
   await engine.storage.batch([
-    sql(
-      `UPDATE action_invocations SET status = 'pending', dispatched_provider = NULL
-       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND ${OPEN} AND status = 'dispatched'`,
-      at.workspace,
-      at.node,
-      at.provider,
-    ),
+    sql`UPDATE action_invocations SET status = 'pending', dispatched_provider = NULL
+      WHERE ${dispatchedTo(at)} AND ${OPEN} AND status = 'dispatched'`,
   ]);
 }

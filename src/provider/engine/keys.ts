@@ -22,18 +22,17 @@ export type Caller =
 export async function callerOf(engine: Engine, token: string): Promise<Caller | undefined> {
   const hash = await hashToken(token);
   if (token.startsWith('rk_live_')) {
-    const row = await first(engine, 'SELECT id FROM workspaces WHERE key_hash = ?', hash);
+    const row = await first(engine, sql`SELECT id FROM workspaces WHERE key_hash = ${hash}`);
     return row && { kind: 'workspace', workspace: textIn(row, 'id') ?? '' };
   }
   if (token.startsWith('nt_live_')) {
-    const row = await first(engine, 'SELECT id, workspace_id FROM nodes WHERE token_hash = ?', hash);
+    const row = await first(engine, sql`SELECT id, workspace_id FROM nodes WHERE token_hash = ${hash}`);
     return row && { kind: 'node', workspace: textIn(row, 'workspace_id') ?? '', node: textIn(row, 'id') ?? '' };
   }
   if (!token.startsWith('at_live_')) return undefined;
   const row = await first(
     engine,
-    'SELECT id, workspace_id, name FROM agents WHERE token_hash = ? AND released_at IS NULL',
-    hash,
+    sql`SELECT id, workspace_id, name FROM agents WHERE token_hash = ${hash} AND released_at IS NULL`,
   );
   return (
     row && {
@@ -45,8 +44,8 @@ export async function callerOf(engine: Engine, token: string): Promise<Caller | 
   );
 }
 
-const first = async (engine: Engine, text: string, hash: string): Promise<Row | undefined> =>
-  (await engine.storage.query(sql(text, hash)))[0];
+const first = async (engine: Engine, statement: Statement): Promise<Row | undefined> =>
+  (await engine.storage.query(statement))[0];
 
 /** Makes the id and key of a workspace, and the statement that stores it with the hash of the key. */
 export async function newWorkspace(
@@ -55,12 +54,9 @@ export async function newWorkspace(
 ): Promise<{ id: string; key: string; insert: Statement }> {
   const id = engine.newId('ws');
   const key = newToken('rk_live');
-  const values = [id, name, await hashToken(key), seconds(engine)];
-  return {
-    id,
-    key,
-    insert: sql('INSERT INTO workspaces (id, name, key_hash, created_at) VALUES (?, ?, ?, ?)', ...values),
-  };
+  const insert = sql`INSERT INTO workspaces (id, name, key_hash, created_at)
+    VALUES (${id}, ${name}, ${await hashToken(key)}, ${seconds(engine)})`;
+  return { id, key, insert };
 }
 
 /** Creates a workspace and its key. The key is returned only here. */

@@ -67,12 +67,9 @@ interface Audience {
 const OFFERED_BYTES = 4 * 1024 * 1024;
 
 const rowsOf = (message: string) =>
-  sql(
-    `SELECT d.id, d.seq, d.status, d.mode, d.last_dispatch_error, d.message_id, d.created_at, a.id AS agent_id,
-       a.name AS agent_name, a.location_type, a.location_node_id, a.provider_name
-     FROM deliveries d JOIN agents a ON a.id = d.agent_id WHERE d.message_id = ? ORDER BY a.name`,
-    message,
-  );
+  sql`SELECT d.id, d.seq, d.status, d.mode, d.last_dispatch_error, d.message_id, d.created_at, a.id AS agent_id,
+      a.name AS agent_name, a.location_type, a.location_node_id, a.provider_name
+    FROM deliveries d JOIN agents a ON a.id = d.agent_id WHERE d.message_id = ${message} ORDER BY a.name`;
 
 export async function postMessage(
   engine: Engine,
@@ -101,22 +98,20 @@ export async function postMessage(
 /** Returns undefined if there is no such channel or agent. */
 async function audienceOf(engine: Engine, post: Post): Promise<Audience | undefined> {
   if ('to' in post) {
-    const recipients = sql(
-      'SELECT id FROM agents WHERE workspace_id = ? AND name = ? AND released_at IS NULL',
-      post.workspace,
-      post.to,
-    );
+    const recipients = sql`SELECT id FROM agents
+      WHERE workspace_id = ${post.workspace} AND name = ${post.to} AND released_at IS NULL`;
     const [agent] = await engine.storage.query(recipients);
     return agent && { channelId: null, recipients };
   }
   const [channel] = await engine.storage.query(
-    sql('SELECT id FROM channels WHERE workspace_id = ? AND name = ?', post.workspace, post.channel),
+    sql`SELECT id FROM channels WHERE workspace_id = ${post.workspace} AND name = ${post.channel}`,
   );
   const channelId = textIn(channel, 'id');
   if (channelId === undefined) return undefined;
-  const members = `SELECT m.agent_id FROM channel_members m JOIN agents r ON r.id = m.agent_id
-    WHERE m.channel_id = ? AND m.muted = 0 AND r.released_at IS NULL AND r.id IS NOT ?`;
-  return { channelId, recipients: sql(members, channelId, post.sender.id ?? null) };
+  const recipients = sql`SELECT m.agent_id FROM channel_members m JOIN agents r ON r.id = m.agent_id
+    WHERE m.channel_id = ${channelId} AND m.muted = 0 AND r.released_at IS NULL
+      AND r.id IS NOT ${post.sender.id ?? null}`;
+  return { channelId, recipients };
 }
 
 /**
@@ -127,18 +122,12 @@ async function audienceOf(engine: Engine, post: Post): Promise<Audience | undefi
 async function repeated(engine: Engine, post: Post, { channelId }: Audience): Promise<Posted | undefined> {
   if (post.idempotencyKey === undefined) return undefined;
   const address =
-    'to' in post
-      ? sql("channel_id IS NULL AND json_extract(data, '$.to') = ?", post.to)
-      : sql('channel_id = ?', channelId);
+    'to' in post ? sql`channel_id IS NULL AND json_extract(data, '$.to') = ${post.to}` : sql`channel_id = ${channelId}`;
+  const sender = post.sender.id ?? `name:${post.sender.name}`;
   const [row] = await engine.storage.query(
-    sql(
-      `SELECT id, data, created_at FROM messages WHERE workspace_id = ? AND ${address.sql}
-         AND coalesce(sender_id, 'name:' || json_extract(data, '$.from')) = ? AND idempotency_key = ?`,
-      post.workspace,
-      ...address.params,
-      post.sender.id ?? `name:${post.sender.name}`,
-      post.idempotencyKey,
-    ),
+    sql`SELECT id, data, created_at FROM messages WHERE workspace_id = ${post.workspace} AND ${address}
+      AND coalesce(sender_id, 'name:' || json_extract(data, '$.from')) = ${sender}
+      AND idempotency_key = ${post.idempotencyKey}`,
   );
   if (row === undefined) return undefined;
   const id = String(row.id);
@@ -161,27 +150,13 @@ async function write(
   { id, channelId, recipients, data, now }: Audience & { id: string; data: string; now: number },
 ): Promise<readonly Row[]> {
   const results = await engine.storage.batch([
-    sql(
-      `INSERT INTO messages (id, workspace_id, channel_id, sender_id, type, data, idempotency_key, created_at)
-       VALUES (?, ?, ?, ?, 'message', ?, ?, ?)`,
-      id,
-      post.workspace,
-      channelId,
-      post.sender.id ?? null,
-      data,
-      post.idempotencyKey ?? null,
-      now,
-    ),
-    sql(`UPDATE agents SET delivery_seq = delivery_seq + 1 WHERE id IN (${recipients.sql})`, ...recipients.params),
-    sql(
-      `INSERT INTO deliveries (id, workspace_id, message_id, agent_id, seq, mode, created_at)
-       SELECT 'dlv_' || lower(hex(randomblob(12))), workspace_id, ?, id, delivery_seq, ?, ? FROM agents
-       WHERE id IN (${recipients.sql})`,
-      id,
-      post.mode,
-      now,
-      ...recipients.params,
-    ),
+    sql`INSERT INTO messages (id, workspace_id, channel_id, sender_id, type, data, idempotency_key, created_at)
+      VALUES (${id}, ${post.workspace}, ${channelId}, ${post.sender.id ?? null}, 'message', ${data},
+        ${post.idempotencyKey ?? null}, ${now})`,
+    sql`UPDATE agents SET delivery_seq = delivery_seq + 1 WHERE id IN (${recipients})`,
+    sql`INSERT INTO deliveries (id, workspace_id, message_id, agent_id, seq, mode, created_at)
+      SELECT 'dlv_' || lower(hex(randomblob(12))), workspace_id, ${id}, id, delivery_seq, ${post.mode}, ${now}
+      FROM agents WHERE id IN (${recipients})`,
     rowsOf(id),
   ]);
   return results[3] ?? [];

@@ -35,16 +35,9 @@ export async function createNode(
   const token = isFree ? proof : newToken('nt_live');
   try {
     await engine.storage.batch([
-      sql(
-        `INSERT INTO nodes (id, workspace_id, name, token_hash, role, version, created_at) VALUES (?, ?, ?, ?, ?, ?, ?)`,
-        request.node,
-        request.workspace,
-        request.name,
-        await hashToken(token),
-        request.role,
-        request.version,
-        seconds(engine),
-      ),
+      sql`INSERT INTO nodes (id, workspace_id, name, token_hash, role, version, created_at)
+        VALUES (${request.node}, ${request.workspace}, ${request.name}, ${await hashToken(token)}, ${request.role},
+          ${request.version}, ${seconds(engine)})`,
     ]);
   } catch (error) {
     if (!isConflict(error)) throw error;
@@ -57,7 +50,7 @@ async function existing(
   engine: Engine,
   { workspace, node, proof }: { workspace: string; node: string; proof: string | undefined },
 ): Promise<NodeOutcome | undefined> {
-  const [row] = await engine.storage.query(sql('SELECT workspace_id, token_hash FROM nodes WHERE id = ?', node));
+  const [row] = await engine.storage.query(sql`SELECT workspace_id, token_hash FROM nodes WHERE id = ${node}`);
   if (row === undefined) return undefined;
   if (textIn(row, 'workspace_id') !== workspace) return { outcome: 'refused', code: 'node_id_conflict' };
   if (proof === undefined || (await hashToken(proof)) !== textIn(row, 'token_hash'))
@@ -71,13 +64,13 @@ export async function rotateNodeToken(
   { workspace, name }: { readonly workspace: string; readonly name: string },
 ): Promise<{ readonly id: string; readonly token: string } | undefined> {
   const [row] = await engine.storage.query(
-    sql('SELECT id FROM nodes WHERE workspace_id = ? AND name = ?', workspace, name),
+    sql`SELECT id FROM nodes WHERE workspace_id = ${workspace} AND name = ${name}`,
   );
   if (row === undefined) return undefined;
   const id = String(row.id);
   const token = newToken('nt_live');
   await engine.storage.batch([
-    sql('UPDATE nodes SET token_hash = ? WHERE id = ?', await hashToken(token), id),
+    sql`UPDATE nodes SET token_hash = ${await hashToken(token)} WHERE id = ${id}`,
     eventOf(engine, workspace, 'node.token_rotated', id),
   ]);
   return { id, token };
@@ -86,55 +79,38 @@ export async function rotateNodeToken(
 /** Removes a node. Its agents keep their cursors, channels and waiting posts, and can be bound to any node. */
 export async function removeNode(engine: Engine, workspace: string, id: string): Promise<void> {
   await engine.storage.batch([
-    sql(
-      `UPDATE agents SET status = 'offline', location_type = 'self_connected', provider_name = ?,
-         origin_node_id = coalesce(origin_node_id, location_node_id), location_node_id = NULL
-       WHERE location_node_id = ?`,
-      DEFAULT_PROVIDER,
-      id,
+    sql`UPDATE agents SET status = 'offline', location_type = 'self_connected', provider_name = ${DEFAULT_PROVIDER},
+        origin_node_id = coalesce(origin_node_id, location_node_id), location_node_id = NULL
+      WHERE location_node_id = ${id}`,
+    ...[sql`agent_node_bindings`, sql`action_invocations`, sql`actions`, sql`node_providers`].map(
+      (table) => sql`DELETE FROM ${table} WHERE workspace_id = ${workspace} AND node_id = ${id}`,
     ),
-    ...['agent_node_bindings', 'action_invocations', 'actions', 'node_providers'].map((table) =>
-      sql(`DELETE FROM ${table} WHERE workspace_id = ? AND node_id = ?`, workspace, id),
-    ),
-    sql('DELETE FROM nodes WHERE id = ?', id),
+    sql`DELETE FROM nodes WHERE id = ${id}`,
     eventOf(engine, workspace, 'node.removed', id),
   ]);
 }
 
 /** Binds those of the agents whose node was removed. A relay broker does not bind a worker that it spawns again. */
 export async function adoptAgents(engine: Engine, at: ProviderAt, members: readonly InventoryMember[]): Promise<void> {
-  const orphans = `SELECT a.id FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value ->> 'agent_id'
-    WHERE a.name = j.value ->> 'name' AND a.workspace_id = ? AND a.released_at IS NULL
+  const orphans = sql`SELECT a.id FROM json_each(${listed(members)}) j
+      CROSS JOIN agents a ON a.id = j.value ->> 'agent_id'
+    WHERE a.name = j.value ->> 'name' AND a.workspace_id = ${at.workspace} AND a.released_at IS NULL
       AND a.location_node_id IS NULL AND a.origin_node_id IS NOT NULL`;
   const now = seconds(engine);
   await engine.storage.batch([
-    sql(
-      `INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, created_at, updated_at)
-       SELECT 'bind_' || lower(hex(randomblob(12))), ?, id, ?, ?, ? FROM (${orphans}) GROUP BY id`,
-      at.workspace,
-      at.node,
-      now,
-      now,
-      listed(members),
-      at.workspace,
-    ),
-    sql(
-      `UPDATE agents SET location_type = 'via_node', location_node_id = ?, provider_name = ? WHERE id IN (${orphans})`,
-      at.node,
-      at.provider,
-      listed(members),
-      at.workspace,
-    ),
+    sql`INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, created_at, updated_at)
+      SELECT 'bind_' || lower(hex(randomblob(12))), ${at.workspace}, id, ${at.node}, ${now}, ${now}
+      FROM (${orphans}) GROUP BY id`,
+    sql`UPDATE agents SET location_type = 'via_node', location_node_id = ${at.node}, provider_name = ${at.provider}
+      WHERE id IN (${orphans})`,
   ]);
 }
 
 /** The public fields of a node. */
 export async function findNode(engine: Engine, id: string): Promise<Row> {
   const [row = {}] = await engine.storage.query(
-    sql(
-      'SELECT name, kind, role, status, handlers_live, load, active_agents, max_agents, created_at FROM nodes WHERE id = ?',
-      id,
-    ),
+    sql`SELECT name, kind, role, status, handlers_live, load, active_agents, max_agents, created_at
+      FROM nodes WHERE id = ${id}`,
   );
   return row;
 }
@@ -175,19 +151,11 @@ export async function bindAgent(
 ): Promise<BindOutcome> {
   const { workspace, node: name, agent, only } = request;
   const [nodes, agents, providers = []] = await engine.storage.batch([
-    sql('SELECT id FROM nodes WHERE workspace_id = ? AND name = ?', workspace, name),
-    sql(
-      `SELECT id, location_type, location_node_id, provider_name FROM agents
-       WHERE workspace_id = ? AND name = ? AND released_at IS NULL`,
-      workspace,
-      agent,
-    ),
-    sql(
-      `SELECT p.name FROM node_providers p JOIN nodes n ON n.id = p.node_id
-       WHERE n.workspace_id = ? AND n.name = ?`,
-      workspace,
-      name,
-    ),
+    sql`SELECT id FROM nodes WHERE workspace_id = ${workspace} AND name = ${name}`,
+    sql`SELECT id, location_type, location_node_id, provider_name FROM agents
+      WHERE workspace_id = ${workspace} AND name = ${agent} AND released_at IS NULL`,
+    sql`SELECT p.name FROM node_providers p JOIN nodes n ON n.id = p.node_id
+      WHERE n.workspace_id = ${workspace} AND n.name = ${name}`,
   ]);
   const node = textIn(nodes?.[0], 'id');
   const row = agents?.[0];
@@ -205,29 +173,15 @@ export async function bindAgent(
     return { outcome: 'refused', code: 'agent_provider_conflict' };
   const now = seconds(engine);
   const [, bound] = await engine.storage.batch([
-    sql(
-      `UPDATE agents SET location_type = 'via_node', location_node_id = ?, provider_name = ?,
-         origin_node_id = coalesce(origin_node_id, ?), session_ref = coalesce(?, session_ref)
-       WHERE id = ? AND released_at IS NULL AND location_type = 'self_connected'`,
-      node,
-      provider,
-      node,
-      request.session ?? null,
-      id,
-    ),
-    sql(
-      `INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, status, created_at, updated_at)
-       SELECT ?, workspace_id, id, location_node_id, 'active', ?, ? FROM agents
-       WHERE id = ? AND location_node_id = ? AND provider_name = ? AND released_at IS NULL
-       ON CONFLICT (agent_id, node_id) DO UPDATE SET status = 'active', updated_at = excluded.updated_at
-       RETURNING id, status, created_at`,
-      engine.newId('bind'),
-      now,
-      now,
-      id,
-      node,
-      provider,
-    ),
+    sql`UPDATE agents SET location_type = 'via_node', location_node_id = ${node}, provider_name = ${provider},
+        origin_node_id = coalesce(origin_node_id, ${node}),
+        session_ref = coalesce(${request.session ?? null}, session_ref)
+      WHERE id = ${id} AND released_at IS NULL AND location_type = 'self_connected'`,
+    sql`INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, status, created_at, updated_at)
+      SELECT ${engine.newId('bind')}, workspace_id, id, location_node_id, 'active', ${now}, ${now} FROM agents
+      WHERE id = ${id} AND location_node_id = ${node} AND provider_name = ${provider} AND released_at IS NULL
+      ON CONFLICT (agent_id, node_id) DO UPDATE SET status = 'active', updated_at = excluded.updated_at
+      RETURNING id, status, created_at`,
   ]);
   const binding = bound?.[0];
   // Another node was faster, or the agent was released in the meantime.

@@ -7,8 +7,9 @@ import { type CapabilityVerdicts, isProtocolCapability } from '../../domain/prov
 import type { AdvertisedCapability } from '../../domain/provider/frames.ts';
 import type { Projection } from '../../domain/provider/liveness.ts';
 import { listed, numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
+import { isAgentOf } from './agents.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
-import { OPEN } from './invocations.ts';
+import { dispatchedTo, OPEN } from './invocations.ts';
 
 /** A provider row before a registration. It is restored if the registration fails. */
 export interface ProviderBefore {
@@ -29,28 +30,27 @@ export interface NodeRegistration {
   readonly agents: number;
 }
 
-const here = 'workspace_id = ? AND node_id = ? AND name = ?';
+/** Condition on a row of `node_providers`: it is that of this provider. */
+const isProvider = (at: ProviderAt): Statement =>
+  sql`workspace_id = ${at.workspace} AND node_id = ${at.node} AND name = ${at.provider}`;
+
+/** The same, and the row still has this instance. */
+const isInstance = (at: ProviderInstance): Statement => sql`${isProvider(at)} AND instance_id = ${at.instance}`;
+
+/** Condition for a statement on another table: the provider's row still has this instance. */
+const holds = (at: ProviderInstance): Statement => sql`EXISTS (SELECT 1 FROM node_providers WHERE ${isInstance(at)})`;
 
 /** Reads everything that a registration needs, in one round trip. */
 export async function readStanding(engine: Engine, at: ProviderAt): Promise<NodeRegistration> {
   const [nodes, rows, taken, agents] = await engine.storage.batch([
-    sql('SELECT name, role FROM nodes WHERE workspace_id = ? AND id = ?', at.workspace, at.node),
-    sql(`SELECT * FROM node_providers WHERE ${here}`, at.workspace, at.node, at.provider),
-    sql(
-      `SELECT a.name FROM actions a JOIN node_providers p
-         ON p.workspace_id = a.workspace_id AND p.node_id = a.node_id AND p.name = a.provider_name
-       WHERE a.workspace_id = ? AND a.node_id = ? AND a.provider_name <> ? AND p.status = 'online'`,
-      at.workspace,
-      at.node,
-      at.provider,
-    ),
-    sql(
-      `SELECT count(*) AS n FROM agents WHERE location_node_id = ? AND provider_name = ? AND released_at IS NULL
-         AND workspace_id = ?`,
-      at.node,
-      at.provider,
-      at.workspace,
-    ),
+    sql`SELECT name, role FROM nodes WHERE workspace_id = ${at.workspace} AND id = ${at.node}`,
+    sql`SELECT * FROM node_providers WHERE ${isProvider(at)}`,
+    sql`SELECT a.name FROM actions a JOIN node_providers p
+        ON p.workspace_id = a.workspace_id AND p.node_id = a.node_id AND p.name = a.provider_name
+      WHERE a.workspace_id = ${at.workspace} AND a.node_id = ${at.node} AND a.provider_name <> ${at.provider}
+        AND p.status = 'online'`,
+    sql`SELECT count(*) AS n FROM agents WHERE location_node_id = ${at.node} AND provider_name = ${at.provider}
+      AND released_at IS NULL AND workspace_id = ${at.workspace}`,
   ]);
   const node = nodes?.[0];
   return {
@@ -84,21 +84,12 @@ export async function writeRegistration(engine: Engine, registration: Registrati
   const { workspace, node, provider, instance, advertised } = registration;
   const now = seconds(engine);
   await engine.storage.batch([
-    sql(
-      `INSERT INTO node_providers
-         (id, workspace_id, node_id, name, instance_id, capabilities, status, last_heartbeat_at, created_at)
-       VALUES (?, ?, ?, ?, ?, ?, 'online', ?, ?)
-       ON CONFLICT (workspace_id, node_id, name) DO UPDATE SET instance_id = excluded.instance_id,
-         capabilities = excluded.capabilities, status = 'online', last_heartbeat_at = excluded.last_heartbeat_at`,
-      engine.newId('prv'),
-      workspace,
-      node,
-      provider,
-      instance,
-      listed(advertised),
-      now,
-      now,
-    ),
+    sql`INSERT INTO node_providers
+        (id, workspace_id, node_id, name, instance_id, capabilities, status, last_heartbeat_at, created_at)
+      VALUES (${engine.newId('prv')}, ${workspace}, ${node}, ${provider}, ${instance}, ${listed(advertised)},
+        'online', ${now}, ${now})
+      ON CONFLICT (workspace_id, node_id, name) DO UPDATE SET instance_id = excluded.instance_id,
+        capabilities = excluded.capabilities, status = 'online', last_heartbeat_at = excluded.last_heartbeat_at`,
     ...actionsOf(registration, registration.verdicts.actions),
     aggregateOf(registration),
   ]);
@@ -108,14 +99,8 @@ export async function writeRegistration(engine: Engine, registration: Registrati
 export async function describeNode(engine: Engine, registration: Registration): Promise<void> {
   const { workspace, node, maxAgents, tags, version } = registration;
   await engine.storage.batch([
-    sql(
-      'UPDATE nodes SET max_agents = ?, tags = ?, version = ? WHERE workspace_id = ? AND id = ?',
-      maxAgents,
-      listed(tags),
-      version,
-      workspace,
-      node,
-    ),
+    sql`UPDATE nodes SET max_agents = ${maxAgents}, tags = ${listed(tags)}, version = ${version}
+      WHERE workspace_id = ${workspace} AND id = ${node}`,
   ]);
 }
 
@@ -135,47 +120,27 @@ export const registeredRow = (
 });
 
 const actionsOf = (at: ProviderInstance, actions: readonly AdvertisedCapability[]): readonly Statement[] => [
-  sql(
-    `DELETE FROM actions WHERE workspace_id = ? AND node_id = ? AND provider_name = ? AND ${holds}`,
-    at.workspace,
-    at.node,
-    at.provider,
-    ...instanceOf(at),
-  ),
-  sql(
-    `INSERT INTO actions (workspace_id, node_id, name, provider_name, kind, global, metadata)
-     SELECT ?, ?, value ->> 'name', ?, coalesce(value ->> 'kind', 'action'), coalesce(value ->> 'global', 0),
-       coalesce(json_extract(value, '$.metadata'), '{}')
-     FROM json_each(?) WHERE ${holds}
-     ON CONFLICT (workspace_id, node_id, name) DO UPDATE SET provider_name = excluded.provider_name,
-       kind = excluded.kind, global = excluded.global, metadata = excluded.metadata
-     WHERE NOT EXISTS (SELECT 1 FROM node_providers p WHERE p.workspace_id = actions.workspace_id
-       AND p.node_id = actions.node_id AND p.name = actions.provider_name AND p.status = 'online')`,
-    at.workspace,
-    at.node,
-    at.provider,
-    listed(actions),
-    ...instanceOf(at),
-  ),
+  sql`DELETE FROM actions
+    WHERE workspace_id = ${at.workspace} AND node_id = ${at.node} AND provider_name = ${at.provider} AND ${holds(at)}`,
+  sql`INSERT INTO actions (workspace_id, node_id, name, provider_name, kind, global, metadata)
+    SELECT ${at.workspace}, ${at.node}, value ->> 'name', ${at.provider}, coalesce(value ->> 'kind', 'action'),
+      coalesce(value ->> 'global', 0), coalesce(json_extract(value, '$.metadata'), '{}')
+    FROM json_each(${listed(actions)}) WHERE ${holds(at)}
+    ON CONFLICT (workspace_id, node_id, name) DO UPDATE SET provider_name = excluded.provider_name,
+      kind = excluded.kind, global = excluded.global, metadata = excluded.metadata
+    WHERE NOT EXISTS (SELECT 1 FROM node_providers p WHERE p.workspace_id = actions.workspace_id
+      AND p.node_id = actions.node_id AND p.name = actions.provider_name AND p.status = 'online')`,
 ];
-
-/** Condition: the row still has that instance. */
-const holds = `EXISTS (SELECT 1 FROM node_providers WHERE ${here} AND instance_id = ?)`;
-const instanceOf = (at: ProviderInstance) => [at.workspace, at.node, at.provider, at.instance];
 
 /** A node is online while one of its providers is. Its counts are their sums; its load and time are their highest. */
 const aggregateOf = ({ workspace, node }: ProviderAt): Statement =>
-  sql(
-    `UPDATE nodes SET (status, handlers_live, active_agents, load) = (
-       SELECT CASE WHEN count(*) > 0 THEN 'online' ELSE 'offline' END, coalesce(sum(p.handlers_live), 0),
-         coalesce(sum(p.active_agents), 0), max(p.load)
-       FROM node_providers p WHERE p.workspace_id = nodes.workspace_id AND p.node_id = nodes.id AND p.status = 'online'),
-       last_heartbeat_at = (SELECT max(p.last_heartbeat_at) FROM node_providers p
-         WHERE p.workspace_id = nodes.workspace_id AND p.node_id = nodes.id)
-     WHERE workspace_id = ? AND id = ?`,
-    workspace,
-    node,
-  );
+  sql`UPDATE nodes SET (status, handlers_live, active_agents, load) = (
+      SELECT CASE WHEN count(*) > 0 THEN 'online' ELSE 'offline' END, coalesce(sum(p.handlers_live), 0),
+        coalesce(sum(p.active_agents), 0), max(p.load)
+      FROM node_providers p WHERE p.workspace_id = nodes.workspace_id AND p.node_id = nodes.id AND p.status = 'online'),
+      last_heartbeat_at = (SELECT max(p.last_heartbeat_at) FROM node_providers p
+        WHERE p.workspace_id = nodes.workspace_id AND p.node_id = nodes.id)
+    WHERE workspace_id = ${workspace} AND id = ${node}`;
 
 export interface ProviderInstance extends ProviderAt {
   readonly instance: string;
@@ -184,18 +149,9 @@ export interface ProviderInstance extends ProviderAt {
 /** Stores the state from an accepted heartbeat. Changes nothing if the row belongs to another instance. */
 export async function projectHeartbeat(engine: Engine, at: ProviderInstance, projection: Projection): Promise<void> {
   await engine.storage.batch([
-    sql(
-      `UPDATE node_providers SET status = 'online', handlers_live = ?, load = ?, active_agents = ?, last_heartbeat_at = ?
-       WHERE ${here} AND instance_id = ?`,
-      projection.handlers,
-      projection.load,
-      projection.active,
-      seconds(engine),
-      at.workspace,
-      at.node,
-      at.provider,
-      at.instance,
-    ),
+    sql`UPDATE node_providers SET status = 'online', handlers_live = ${projection.handlers}, load = ${projection.load},
+        active_agents = ${projection.active}, last_heartbeat_at = ${seconds(engine)}
+      WHERE ${isInstance(at)}`,
     aggregateOf(at),
   ]);
 }
@@ -206,32 +162,15 @@ export async function projectHeartbeat(engine: Engine, at: ProviderInstance, pro
  * change.
  */
 export async function disconnectProvider(engine: Engine, at: ProviderInstance): Promise<void> {
-  const ours = [at.workspace, at.node, at.provider, at.instance];
-  const gone = `EXISTS (SELECT 1 FROM node_providers WHERE ${here} AND instance_id = ? AND status = 'offline')`;
+  const gone = sql`EXISTS (SELECT 1 FROM node_providers WHERE ${isInstance(at)} AND status = 'offline')`;
   await engine.storage.batch([
-    sql(
-      `UPDATE node_providers SET status = 'offline', handlers_live = 0, load = NULL, active_agents = 0
-       WHERE ${here} AND instance_id = ?`,
-      ...ours,
-    ),
-    sql(
-      `UPDATE agents SET status = 'offline'
-       WHERE workspace_id = ? AND location_node_id = ? AND provider_name = ? AND released_at IS NULL
-         AND status <> 'offline' AND ${gone}`,
-      at.workspace,
-      at.node,
-      at.provider,
-      ...ours,
-    ),
-    sql(
-      `UPDATE action_invocations SET status = 'pending', dispatched_provider = NULL
-       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND ${OPEN} AND status = 'dispatched'
-         AND ${gone}`,
-      at.workspace,
-      at.node,
-      at.provider,
-      ...ours,
-    ),
+    sql`UPDATE node_providers SET status = 'offline', handlers_live = 0, load = NULL, active_agents = 0
+      WHERE ${isInstance(at)}`,
+    sql`UPDATE agents SET status = 'offline'
+      WHERE workspace_id = ${at.workspace} AND location_node_id = ${at.node} AND provider_name = ${at.provider}
+        AND released_at IS NULL AND status <> 'offline' AND ${gone}`,
+    sql`UPDATE action_invocations SET status = 'pending', dispatched_provider = NULL
+      WHERE ${dispatchedTo(at)} AND ${OPEN} AND status = 'dispatched' AND ${gone}`,
     aggregateOf(at),
   ]);
 }
@@ -251,30 +190,15 @@ export async function restoreProvider(
 ): Promise<void> {
   await engine.storage.batch([
     ...(before === undefined ? [] : actionsOf(at, actionsBefore(before))),
-    sql(
-      `UPDATE node_providers SET instance_id = ?, status = 'online', capabilities = coalesce(?, capabilities),
-         handlers_live = coalesce(?, handlers_live), load = ?, active_agents = coalesce(?, active_agents),
-         last_heartbeat_at = coalesce(?, last_heartbeat_at)
-       WHERE ${here} AND instance_id = ?`,
-      instance,
-      before?.capabilities ?? null,
-      before?.handlers ?? null,
-      before?.load ?? null,
-      before?.active ?? null,
-      before?.lastHeartbeatAt ?? null,
-      at.workspace,
-      at.node,
-      at.provider,
-      at.instance,
-    ),
-    sql(
-      `UPDATE agents SET status = 'online' WHERE id IN (SELECT value FROM json_each(?)) AND +workspace_id = ?
-         AND +location_node_id = ? AND +provider_name = ? AND released_at IS NULL`,
-      listed(agents),
-      at.workspace,
-      at.node,
-      at.provider,
-    ),
+    sql`UPDATE node_providers SET instance_id = ${instance}, status = 'online',
+        capabilities = coalesce(${before?.capabilities ?? null}, capabilities),
+        handlers_live = coalesce(${before?.handlers ?? null}, handlers_live),
+        load = ${before?.load ?? null},
+        active_agents = coalesce(${before?.active ?? null}, active_agents),
+        last_heartbeat_at = coalesce(${before?.lastHeartbeatAt ?? null}, last_heartbeat_at)
+      WHERE ${isInstance(at)}`,
+    sql`UPDATE agents SET status = 'online'
+      WHERE id IN (SELECT value FROM json_each(${listed(agents)})) AND ${isAgentOf(at)}`,
     aggregateOf(at),
   ]);
 }

@@ -24,23 +24,16 @@ export async function applyRetention(
   const { retainDays } = engine.limits;
   if (retainDays === 0) return;
   const before = seconds(engine) - retainDays * DAY_SECONDS;
-  const oldest = (table: string, time: string): Statement =>
-    sql(
-      `DELETE FROM ${table} WHERE rowid IN (SELECT rowid FROM ${table} WHERE ${time} < ? LIMIT ?) RETURNING id`,
-      before,
-      BATCH_ROWS,
-    );
+  const oldest = (table: Statement, time: Statement): Statement =>
+    sql`DELETE FROM ${table}
+      WHERE rowid IN (SELECT rowid FROM ${table} WHERE ${time} < ${before} LIMIT ${BATCH_ROWS}) RETURNING id`;
   const removed = { messages: 0, events: 0, invocations: 0 };
   try {
     for (let batches = 1; ; batches += 1) {
       const [old = [], events = [], invocations = []] = await engine.storage.batch([
-        sql(
-          'SELECT id FROM messages WHERE held = 0 AND created_at < ? ORDER BY created_at LIMIT ?',
-          before,
-          BATCH_ROWS,
-        ),
-        oldest('workspace_events', 'created_at'),
-        oldest('action_invocations', 'completed_at'),
+        sql`SELECT id FROM messages WHERE held = 0 AND created_at < ${before} ORDER BY created_at LIMIT ${BATCH_ROWS}`,
+        oldest(sql`workspace_events`, sql`created_at`),
+        oldest(sql`action_invocations`, sql`completed_at`),
       ]);
       removed.events += events.length;
       removed.invocations += invocations.length;
@@ -56,16 +49,13 @@ export async function applyRetention(
 
 /** A message stays until each delivery was acknowledged, skipped or left. Returns how many were removed. */
 async function removeOrHold(engine: Engine, ids: string): Promise<number> {
-  const among = 'id IN (SELECT value FROM json_each(?))';
+  const among = sql`id IN (SELECT value FROM json_each(${ids}))`;
   const [, , removed = []] = await engine.storage.batch([
-    sql(
-      `UPDATE messages SET held = 1 WHERE ${among} AND EXISTS (
-         SELECT 1 FROM deliveries d WHERE d.message_id = messages.id AND d.status <> 'acked'
-           AND coalesce(d.last_dispatch_error, '') NOT IN ('skipped', 'left'))`,
-      ids,
-    ),
-    sql(`DELETE FROM deliveries WHERE message_id IN (SELECT id FROM messages WHERE ${among} AND +held = 0)`, ids),
-    sql(`DELETE FROM messages WHERE ${among} AND +held = 0 RETURNING id`, ids),
+    sql`UPDATE messages SET held = 1 WHERE ${among} AND EXISTS (
+      SELECT 1 FROM deliveries d WHERE d.message_id = messages.id AND d.status <> 'acked'
+        AND coalesce(d.last_dispatch_error, '') NOT IN ('skipped', 'left'))`,
+    sql`DELETE FROM deliveries WHERE message_id IN (SELECT id FROM messages WHERE ${among} AND +held = 0)`,
+    sql`DELETE FROM messages WHERE ${among} AND +held = 0 RETURNING id`,
   ]);
   return removed.length;
 }
@@ -76,7 +66,4 @@ async function removeOrHold(engine: Engine, ids: string): Promise<number> {
  * @param deliveries the FROM clause of these deliveries, as `d`
  */
 export const lookAgain = (deliveries: Statement): Statement =>
-  sql(
-    `UPDATE messages SET held = 0 WHERE held = 1 AND id IN (SELECT d.message_id ${deliveries.sql})`,
-    ...deliveries.params,
-  );
+  sql`UPDATE messages SET held = 0 WHERE held = 1 AND id IN (SELECT d.message_id ${deliveries})`;

@@ -17,21 +17,17 @@ export interface Stuck {
  * As in `hasElapsed`, a start that lies as far in the future counts too, because the clock was set back.
  */
 export async function markStuck(engine: Engine, agents: readonly string[]): Promise<readonly Stuck[]> {
+  const stuckSeconds = Math.floor(engine.limits.stuckMs / 1000);
   const [rows = []] = await engine.storage.batch([
-    sql(
-      `UPDATE agents SET stuck_seq = next.seq, stuck_since = min(now, max(sent, ready, moved)) FROM (
-         SELECT a.id, d.seq, ? AS now, d.delivered_at AS sent, coalesce(a.last_seen_at, 0) AS ready,
-           coalesce(p.acked_at, p.dead_lettered_at, 0) AS moved
-         FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value
-           CROSS JOIN deliveries d ON (d.workspace_id, d.agent_id, d.seq) = (a.workspace_id, a.id, a.delivery_ack_seq + 1)
-           LEFT JOIN deliveries p ON (p.workspace_id, p.agent_id, p.seq) = (a.workspace_id, a.id, a.delivery_ack_seq)
-         WHERE d.status = 'delivered' AND a.stuck_seq IS NOT d.seq) next
-       WHERE agents.id = next.id AND min(abs(now - sent), abs(now - ready), abs(now - moved)) > ?
-       RETURNING id, name, stuck_seq, delivery_seq - delivery_ack_seq AS waiting`,
-      seconds(engine),
-      listed(agents),
-      Math.floor(engine.limits.stuckMs / 1000),
-    ),
+    sql`UPDATE agents SET stuck_seq = next.seq, stuck_since = min(now, max(sent, ready, moved)) FROM (
+        SELECT a.id, d.seq, ${seconds(engine)} AS now, d.delivered_at AS sent, coalesce(a.last_seen_at, 0) AS ready,
+          coalesce(p.acked_at, p.dead_lettered_at, 0) AS moved
+        FROM json_each(${listed(agents)}) j CROSS JOIN agents a ON a.id = j.value
+          CROSS JOIN deliveries d ON (d.workspace_id, d.agent_id, d.seq) = (a.workspace_id, a.id, a.delivery_ack_seq + 1)
+          LEFT JOIN deliveries p ON (p.workspace_id, p.agent_id, p.seq) = (a.workspace_id, a.id, a.delivery_ack_seq)
+        WHERE d.status = 'delivered' AND a.stuck_seq IS NOT d.seq) next
+      WHERE agents.id = next.id AND min(abs(now - sent), abs(now - ready), abs(now - moved)) > ${stuckSeconds}
+      RETURNING id, name, stuck_seq, delivery_seq - delivery_ack_seq AS waiting`,
   ]);
   return rows.map((row) => ({
     agent: String(row.name),
@@ -56,38 +52,20 @@ export async function skipDeliveries(
   const { agent, seq, through, detail } = request;
   const event = engine.newId('ev');
   const now = seconds(engine);
-  const isRecorded = 'EXISTS (SELECT 1 FROM workspace_events WHERE id = ?)';
-  const waiting = "agent_id = ? AND seq <= ? AND status IN ('queued', 'delivered')";
+  const isRecorded = sql`EXISTS (SELECT 1 FROM workspace_events WHERE id = ${event})`;
+  const waiting = sql`agent_id = ${agent} AND seq <= ${through} AND status IN ('queued', 'delivered')`;
   const [recorded, , , , [row] = []] = await engine.storage.batch([
-    sql(
-      `INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
-       SELECT ?, a.workspace_id, 'delivery.skipped', a.id, ?, ?
-       FROM agents a JOIN deliveries d ON (d.workspace_id, d.agent_id, d.seq) = (a.workspace_id, a.id, ?)
-       WHERE a.id = ? AND a.delivery_ack_seq + 1 = ? AND (a.status = 'offline' OR d.status <> 'queued') RETURNING id`,
-      event,
-      JSON.stringify({ seq, through, ...detail }),
-      now,
-      through,
-      agent,
-      seq,
-    ),
-    lookAgain(sql(`FROM deliveries d WHERE ${waiting}`, agent, through)),
-    sql(
-      `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'skipped'
-       WHERE ${waiting} AND ${isRecorded}`,
-      now,
-      agent,
-      through,
-      event,
-    ),
-    sql(
-      `UPDATE agents SET skipped_seqs = skipped_seqs + ?, delivery_ack_seq = ? WHERE id = ? AND ${isRecorded}`,
-      through - seq + 1,
-      through,
-      agent,
-      event,
-    ),
-    sql('SELECT delivery_ack_seq + 1 AS next, delivery_seq AS last FROM agents WHERE id = ?', agent),
+    sql`INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
+      SELECT ${event}, a.workspace_id, 'delivery.skipped', a.id, ${JSON.stringify({ seq, through, ...detail })}, ${now}
+      FROM agents a JOIN deliveries d ON (d.workspace_id, d.agent_id, d.seq) = (a.workspace_id, a.id, ${through})
+      WHERE a.id = ${agent} AND a.delivery_ack_seq + 1 = ${seq}
+        AND (a.status = 'offline' OR d.status <> 'queued') RETURNING id`,
+    lookAgain(sql`FROM deliveries d WHERE ${waiting}`),
+    sql`UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ${now}, last_dispatch_error = 'skipped'
+      WHERE ${waiting} AND ${isRecorded}`,
+    sql`UPDATE agents SET skipped_seqs = skipped_seqs + ${through - seq + 1}, delivery_ack_seq = ${through}
+      WHERE id = ${agent} AND ${isRecorded}`,
+    sql`SELECT delivery_ack_seq + 1 AS next, delivery_seq AS last FROM agents WHERE id = ${agent}`,
   ]);
   if (recorded?.length === 1) return { outcome: 'skipped', event };
   const field = through === seq ? 'seq' : 'through';
@@ -106,19 +84,14 @@ export async function recordUndeliverable(
 ): Promise<string | undefined> {
   const event = engine.newId('ev');
   const now = seconds(engine);
-  const open = "agent_id = ? AND seq = ? AND status IN ('queued', 'delivered') AND dead_lettered_at IS NULL";
+  const open = sql`agent_id = ${agent} AND seq = ${seq} AND status IN ('queued', 'delivered')
+    AND dead_lettered_at IS NULL`;
   const [recorded] = await engine.storage.batch([
-    sql(
-      `INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
-       SELECT ?, workspace_id, 'delivery.skipped', agent_id, json_set(?, '$.message_id', message_id), ?
-       FROM deliveries WHERE ${open} RETURNING id`,
-      event,
-      JSON.stringify({ seq, through: seq, ...detail }),
-      now,
-      agent,
-      seq,
-    ),
-    sql(`UPDATE deliveries SET dead_lettered_at = ? WHERE ${open}`, now, agent, seq),
+    sql`INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
+      SELECT ${event}, workspace_id, 'delivery.skipped', agent_id,
+        json_set(${JSON.stringify({ seq, through: seq, ...detail })}, '$.message_id', message_id), ${now}
+      FROM deliveries WHERE ${open} RETURNING id`,
+    sql`UPDATE deliveries SET dead_lettered_at = ${now} WHERE ${open}`,
   ]);
   return recorded?.length === 1 ? event : undefined;
 }

@@ -7,13 +7,11 @@ import { sql } from '../storage/port.ts';
 const PROOF_LASTS_MS = 30_000;
 
 /** Needs room for more pages than a usual request. */
-const insert = sql(
-  `INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
-   VALUES ('health', '', 'health.checked', '', hex(zeroblob(32768)), 0)`,
-);
-const remove = sql("DELETE FROM workspace_events WHERE id = 'health'");
+const insert = sql`INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
+  VALUES ('health', '', 'health.checked', '', hex(zeroblob(32768)), 0)`;
+const remove = sql`DELETE FROM workspace_events WHERE id = 'health'`;
 /** Reads a column that the newest migration adds, so it fails on an older database. Update it with each new migration. */
-const migrated = sql('SELECT profile FROM agents LIMIT 0');
+const migrated = sql`SELECT profile FROM agents LIMIT 0`;
 
 export class Health {
   readonly #journal: Journal;

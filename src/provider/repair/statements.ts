@@ -3,21 +3,7 @@
  * file or, with their values written into them, on D1. They read no token, message body or name, and the only column of
  * the plane that they change is `agents.provider_name`.
  */
-import type { Statement, Value } from '../storage/port.ts';
-
-/**
- * Builds a statement from a template. A value becomes `?` and the next parameter, since D1 has no named parameters. Another
- * statement is inserted as a fragment, with its own parameters.
- */
-function sql(texts: TemplateStringsArray, ...inserted: (Value | Statement)[]): Statement {
-  const parts = inserted.map((each) =>
-    typeof each === 'object' && each !== null ? each : { sql: '?', params: [each] },
-  );
-  return {
-    sql: texts.map((text, at) => text + (parts[at]?.sql ?? '')).join(''),
-    params: parts.flatMap(({ params }) => params),
-  };
-}
+import { type Statement, sql, type Value } from '../storage/port.ts';
 
 /** A heartbeat up to this many seconds old is fresh (docs/reference/provider-protocol.md, rule 8). */
 const FRESH_S = sql`45`;

@@ -19,10 +19,11 @@ const outputSchema = z.array(z.object({ results: rowsSchema }));
 /** Names are not unique. The key changes only if one workspace is meant; the last statement lists those that are. */
 async function rotation(workspace: string): Promise<{ key: string; statements: Statement[] }> {
   const key = newToken('rk_live');
-  const meant = 'FROM workspaces WHERE ? IN (id, name)';
-  const update = `UPDATE workspaces SET key_hash = ? WHERE ? IN (id, name) AND (SELECT count(*) ${meant}) = 1`;
-  const list = `SELECT id ${meant} ORDER BY created_at`;
-  return { key, statements: [sql(update, await hashToken(key), workspace, workspace), sql(list, workspace)] };
+  const meant = sql`${workspace} IN (id, name)`;
+  const update = sql`UPDATE workspaces SET key_hash = ${await hashToken(key)}
+    WHERE ${meant} AND (SELECT count(*) FROM workspaces WHERE ${meant}) = 1`;
+  const list = sql`SELECT id FROM workspaces WHERE ${meant} ORDER BY created_at`;
+  return { key, statements: [update, list] };
 }
 
 /** @throws Plane3Error `hosted.no-workspace`, `hosted.several-workspaces` */

@@ -35,10 +35,21 @@ export interface Storage {
 
 const MAX_PARAMETERS = 100;
 
-/** Builds a statement from its text with `?` placeholders and their values in order. */
-export const sql = (text: string, ...params: readonly Value[]): Statement => ({ sql: text, params });
+/**
+ * Builds a statement from a template. A value becomes `?` and the next parameter, since D1 has no named parameters. Another
+ * statement is inserted as a fragment, with its own parameters.
+ */
+export function sql(texts: TemplateStringsArray, ...inserted: readonly (Value | Statement)[]): Statement {
+  const parts = inserted.map((each) =>
+    typeof each === 'object' && each !== null ? each : { sql: '?', params: [each] },
+  );
+  return {
+    sql: texts.map((text, at) => text + (parts[at]?.sql ?? '')).join(''),
+    params: parts.flatMap(({ params }) => params),
+  };
+}
 
-/** Encodes a list as one parameter, for `SELECT value FROM json_each(?)`. */
+/** Encodes a list as one parameter, which the statement reads with `json_each`. */
 export const listed = (values: readonly unknown[]): string => JSON.stringify(values);
 
 export function assertParameters(statements: readonly Statement[]): void {

@@ -5,8 +5,8 @@ import { createAgent } from '../../../src/provider/engine/directory.ts';
 import { type Engine, randomId } from '../../../src/provider/engine/engine.ts';
 import { addWorkspace } from '../../../src/provider/engine/keys.ts';
 import { bindAgent, createNode } from '../../../src/provider/engine/nodes.ts';
-import { sql } from '../../../src/provider/storage/port.ts';
 import { openSqlite, sqliteStorage } from '../../../src/provider/storage/sqlite.ts';
+import { sql } from '../../support/provider/sql.ts';
 
 it('when two nodes of the provider plane claim one agent at once, the first gets it and the second is refused', async () => {
   const storage = sqliteStorage(openSqlite(':memory:'));

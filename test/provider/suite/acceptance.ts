@@ -4,7 +4,7 @@
  * a planted fault, where a named line must fail.
  */
 import { expect } from 'vitest';
-import { sql } from '../../../src/provider/storage/port.ts';
+import { sql } from '../../support/provider/sql.ts';
 import { until } from '../../support/until.ts';
 import { ATTACH_MS, REAP_MS } from '../support/bounds.ts';
 import { CURSOR, type Peer } from '../support/peer.ts';

@@ -3,7 +3,7 @@
  * not a row of the database, not a row of the node's own tables.
  */
 import { describe, expect, it } from 'vitest';
-import { sql } from '../../../src/provider/storage/port.ts';
+import { sql } from '../../support/provider/sql.ts';
 import { until } from '../../support/until.ts';
 import { CURSOR, type Peer } from '../support/peer.ts';
 import type { Site } from '../support/site.ts';

@@ -1,6 +1,6 @@
 /** The plane while its database fails or hangs. Longer than 300 lines: it is one list. */
 import { describe, expect, it } from 'vitest';
-import { sql } from '../../../src/provider/storage/port.ts';
+import { sql } from '../../support/provider/sql.ts';
 import { until } from '../../support/until.ts';
 import { CURSOR } from '../support/peer.ts';
 import type { Site } from '../support/site.ts';

@@ -1,4 +1,4 @@
-import { sql } from '../../../src/provider/storage/port.ts';
+import { sql } from '../../support/provider/sql.ts';
 import type { Site } from './site.ts';
 
 /** Rows for an agent as if their posts had met nobody. */

@@ -1,7 +1,8 @@
 /** One workspace with one node of its own on a stage: tests share a stage, and nothing else. */
 import { createHash, randomUUID } from 'node:crypto';
-import { type Row, type Statement, sql } from '../../../src/provider/storage/port.ts';
+import type { Row, Statement } from '../../../src/provider/storage/port.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
+import { sql } from '../../support/provider/sql.ts';
 import { until } from '../../support/until.ts';
 import { CURSOR, GUIDANCE, type Heard, Peer } from './peer.ts';
 import { requested } from './requested.ts';

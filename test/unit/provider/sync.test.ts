@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { sql } from '../../../src/provider/storage/port.ts';
 import { openSqlite, sqliteStorage } from '../../../src/provider/storage/sqlite.ts';
+import { sql } from '../../support/provider/sql.ts';
 
 it('only a batch that may be lost goes unsynced, also if it fails', async () => {
   using database = openSqlite(':memory:');
