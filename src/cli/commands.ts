@@ -130,15 +130,6 @@ const jobs: readonly CommandEntry[] = [
     summary: 'list, retry or drop posts whose work has failed',
     load: () => import('./posts/parked.ts'),
   },
-  {
-    name: 'timer',
-    summary: 'set, await and list workflow timers',
-    commands: [
-      { name: 'arm', summary: 'set a timer', load: () => import('./posts/timer-arm.ts') },
-      { name: 'wait', summary: 'wait until a timer has fired', load: () => import('./posts/timer-wait.ts') },
-      { name: 'list', summary: 'list all timers', load: () => import('./posts/timer-list.ts') },
-    ],
-  },
 ];
 
 const store: readonly CommandEntry[] = [
@@ -219,6 +210,15 @@ const tools: readonly CommandEntry[] = [
     load: () => import('./tools/torture.ts'),
   },
   {
+    name: 'timer',
+    summary: 'set, await and list workflow timers',
+    commands: [
+      { name: 'arm', summary: 'set a timer', load: () => import('./posts/timer-arm.ts') },
+      { name: 'wait', summary: 'wait until a timer has fired', load: () => import('./posts/timer-wait.ts') },
+      { name: 'list', summary: 'list all timers', load: () => import('./posts/timer-list.ts') },
+    ],
+  },
+  {
     name: 'completion',
     summary: 'print shell completions for bash, zsh or fish',
     load: () => import('./tools/completion.ts'),
@@ -273,7 +273,7 @@ export const commands: readonly CommandEntry[] = [
   ...under('Every day:', daily),
   ...under('The daemon and the manager alone:', processes),
   ...under('Agents and channels:', agents),
-  ...under('Jobs and timers:', jobs),
+  ...under('Jobs:', jobs),
   ...under('Store:', store),
   ...under('Provider plane:', providers),
   ...under('Tools:', tools),
