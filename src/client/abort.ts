@@ -14,7 +14,10 @@ interface Watch {
   readonly listener: () => void;
 }
 
-/** All calls that use the same signal share one listener, because Node.js warns of a leak when a signal has more than ten. */
+/**
+ * All calls that use the same signal share one listener. A signal searches all its listeners whenever one is added, which
+ * is slow with thousands of calls.
+ */
 const watches = new WeakMap<AbortSignal, Watch>();
 
 function watchOf(signal: AbortSignal): Watch {

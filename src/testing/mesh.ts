@@ -1,6 +1,5 @@
 /** `plane3/testing`: a real mesh for a test. The broker is a process of its own; daemon and manager run in this one. */
 import '../../bin/node-version.cjs';
-import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { type Agent, connectAgent } from '../client/client.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -122,7 +121,6 @@ export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
   // ever, and `stop()` would wait for them.
   const stopping = new AbortController();
   const { signal } = stopping;
-  setMaxListeners(0, signal);
   const connect = async (name: string, grant?: Patterns): Promise<Agent> => {
     signal.throwIfAborted();
     const shared = { signal, ...(inspect && { inspect }), ...(options.journal && { journal: options.journal }) };
