@@ -1,4 +1,4 @@
-/** Real AI applications, with the entries and commands of docs/workers.md. Their exit codes prove nothing: what the model saw does. */
+/** Real AI applications, with the entries and commands of the manual. Their exit codes prove nothing: what the model saw does. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -10,12 +10,13 @@ import { answerIn, type Seen } from './model.ts';
 import { describeSessions } from './sessions.ts';
 
 const page = readFileSync(new URL('../../docs/workers.md', import.meta.url), 'utf8');
+const entries = readFileSync(new URL('../../docs/reference/applications.md', import.meta.url), 'utf8');
 const computer = new Computer();
 const { ws, home, shell, succeed } = computer;
 
 async function configure({ name, language, file, settings }: Application, hasEntry: boolean): Promise<void> {
   const pattern = language ? `^\`\`\`${language}\n(.*?)^\`\`\`` : `^(${name} mcp add-json [^\n]*)`;
-  const [, printed] = new RegExp(pattern, 'ms').exec(page) ?? [];
+  const [, printed] = new RegExp(pattern, 'ms').exec(entries) ?? [];
   const entry = printed.replace('/path/to/cotal', COTAL).replace('/path/to/workspace', ws.root);
   const path = join(home, file);
   mkdirSync(dirname(path), { recursive: true });

@@ -6,7 +6,7 @@ export interface Application extends Wire {
   readonly package: string;
   /** Where its program is below `node_modules`, if not in `.bin`. */
   readonly folder?: string;
-  /** The language of its entry in docs/workers.md. Without one, a command there adds the entry. */
+  /** The language of its entry in docs/reference/applications.md. Without one, a command there adds the entry. */
   readonly language?: string;
   /** Its file of settings, below the home. */
   readonly file: string;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { blocksOf } from '../support/examples.ts';
 
-const [entry] = blocksOf('docs/workers.md', 'toml');
+const [entry] = blocksOf('docs/reference/applications.md', 'toml');
 const passedOn = JSON.parse(/^env_vars = (.*)/m.exec(entry)[1]);
 
 it('with the guide’s entry for Codex, cotal starts although only COTAL_NODEJS names a Node.js', () => {
