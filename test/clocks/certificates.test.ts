@@ -67,7 +67,7 @@ it('a cluster whose certificates have all expired is repaired as the manual says
   expect(await station.cotal('doctor', 1)).toContain('cotal cluster init --out nodes');
 
   await station.cotal('down');
-  const manual = new Runbook('repairing.md#something-expires');
+  const manual = new Runbook('reference/rare-repairs.md#something-expires');
   await manual.run('Certificates of the nodes', station, {
     cwd: station.folder,
     values: { '--out': `--root ${station.root} --out` },

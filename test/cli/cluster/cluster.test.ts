@@ -189,7 +189,7 @@ it('a standby without signing keys keeps serving after its first credentials hav
   await cotal('post', 'team', 'by the standby', '--as', 'alice');
   expect(await receive(await connect('bob'), 1)).toEqual(['by the standby']);
 
-  const book = new Runbook('repairing.md#a-standby-has-taken-over');
+  const book = new Runbook('reference/rare-repairs.md#a-standby-has-taken-over');
   const there = await book.run('A standby has taken over', elsewhere);
   expect(there.stdout).toMatch(new RegExp(`3 of 3 answer[^]*serving \\(pid ${standby.pid}\\)[^]*✓ certificate.nodes`));
   const bare = await station.run(['up', '-d']);
@@ -261,7 +261,7 @@ it('a cluster survives the loss of another node after a lost one was replaced an
   expect(stdout).toContain(`${addressOf(fresh)} has replaced ${addressOf(lost)}`);
   expect(stdout.match(/^[✗?] \S+/gm), stdout).toEqual(['✗ certificate.nodes']);
 
-  const expiry = new Runbook('repairing.md#something-expires', { '--out nodes': '--out ../nodes' });
+  const expiry = new Runbook('reference/rare-repairs.md#something-expires', { '--out nodes': '--out ../nodes' });
   await expiry.run('Certificates of the nodes', station);
   await one.kill();
   // The exported files have the old addresses, of which one answers.

@@ -82,7 +82,7 @@ it('an agent that a rebuilt auth has forgotten is shut out as the manual says', 
   expect(await up()).toContain('the keys of local.carol');
   const connect = () => connectAgent({ url: findBroker(), creds, timeoutMs: 30_000 });
   await (await connect()).close();
-  await new Runbook('repairing.md#files-are-damaged').run('If the list of credentials is damaged', ws);
+  await new Runbook('reference/rare-repairs.md#files-are-damaged').run('If the list of credentials is damaged', ws);
   await expect(connect()).rejects.toThrow(/authorization|refuse|accept/i);
   expect(await inbox('bob', 'team')).toEqual(BOBS);
   await expectNothingBack();
