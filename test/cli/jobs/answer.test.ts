@@ -399,12 +399,14 @@ describe('after a restore', () => {
 });
 
 it('after the loss of CHAT, both lists have what is pending, although a question that she had read is lost', async () => {
-  const { ci, release, ann, ask, question } = await releases();
+  const { ci, release, ann, stop, ask, question } = await releases();
   await trim(ci, release);
   await ask('read');
   await confirmAll(ann);
   await ask('unread');
   const { id } = await question('unread');
+  // A worker would ask the lost question anew.
+  await stop();
   await ws.run(['down']);
   rmSync(globSync(`${ws.root}/.cotal/broker/store/jetstream/*/streams/CHAT_main`)[0], { recursive: true });
   await ws.run(['up', '--detach', '--port', new URL(mesh.url).port, '--durability', 'relaxed']);

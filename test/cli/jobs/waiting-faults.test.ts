@@ -286,3 +286,21 @@ it('after the loss of CHAT, a run finds the reply, or the notice of no output, a
   expect(replies.sort()).toEqual(['no-reply', 're ok?']);
   expect(release.runs).toHaveLength(4);
 });
+
+it('after the loss of CHAT, a question that was read but not answered is asked anew', async () => {
+  const [user, release, ann] = await team('user', 'release', 'ann');
+  release.serve(approvedBy(ann));
+  for (let n = 0; n < 20; n++) await user.post({ channel: 'team.filler', text: `filler ${n}` });
+  const job = { to: release.name, id: 'v1' };
+  await user.post({ ...job, text: 'v1' });
+  await isWaiting(user, job);
+  await ann.confirmAddressed((await ann.addressed()).items);
+  await hasPending(ann, 0);
+  await succeed('down');
+  rmSync(globSync(`${ws.root}/.cotal/broker/store/jetstream/*/streams/CHAT_main`)[0], { recursive: true });
+  await up();
+  ann.serve(echo);
+  const { posts } = await user.take({ limit: 1, waitMs: 60_000 });
+  expect(posts.map(({ message }) => textOf(message))).toEqual(['v1: re v1']);
+  expect([release.runs.length, ann.runs.length]).toEqual([3, 1]);
+});

@@ -7,7 +7,7 @@ import type { Child } from '../../children/child-index.ts';
 import { directAddress } from '../direct.ts';
 import { lifecycleOf } from '../operation.ts';
 import type { PeriodParts } from '../period-parts.ts';
-import { sentStates } from './post-states.ts';
+import { postedStates } from './post-states.ts';
 
 /**
  * The state of each of the asker's children. One that was not posted, or had no recipient, is left out.
@@ -31,7 +31,7 @@ export async function childStates(
     }
     while (unknown.length > 0) {
       const part = unknown.splice(0, NAMED_MAX);
-      const { states } = await sentStates(ports, sender, { to: nameOf(to), seqs: part.map(({ seq = 0 }) => seq) });
+      const { states } = await postedStates(ports, sender, { to: nameOf(to), seqs: part.map(({ seq = 0 }) => seq) });
       for (const [at, child] of part.entries()) found.set(child, states[at]?.state ?? 'unknown');
     }
   }

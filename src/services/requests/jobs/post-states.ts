@@ -32,6 +32,8 @@ interface Look {
   readonly found: readonly Found[];
   /** The posts that the writer has not fanned out yet. They count as pending. */
   readonly unrouted: readonly PostPrint[];
+  /** The sequences that the writer has not reached, and that are neither in the history, nor pending, nor parked. */
+  readonly nowhere?: readonly number[];
 }
 
 const inOrder = (seqs: readonly number[], states: Look['states']): States => ({
@@ -98,8 +100,8 @@ async function lookAtSent(
   // If CHAT was lost and created anew, its sequences started again. A post from the old CHAT can then still be pending or
   // parked, with a sequence beyond the end of the new one. So look for those sequences too.
   const beyond = [...rest].filter((seq) => !routed.has(seq) && !history.has(seq));
-  await lookInRecord(beyond);
-  return { states, recipient, found, unrouted };
+  const nowhere = (await lookInRecord(beyond)) === 'read' ? beyond.filter((seq) => !states.has(seq)) : [];
+  return { states, recipient, found, unrouted, nowhere };
 }
 
 /** The state of a post that was fanned out and is in the history, but is neither pending nor parked for the member. */
@@ -157,6 +159,19 @@ export async function findSent(
 export async function sentStates(ports: PeriodParts, sender: Lifecycle, sent: Sent): Promise<States> {
   const look = await lookAtSent(ports, sender, sent);
   return inOrder(sent.seqs, look.states);
+}
+
+/**
+ * As `sentStates`, for posts that are known to have been in CHAT. If such a post is nowhere, and its sequence is beyond the
+ * end of CHAT, it was lost with an earlier CHAT.
+ */
+export async function postedStates(ports: PeriodParts, sender: Lifecycle, sent: Sent): Promise<States> {
+  const { states, nowhere = [] } = await lookAtSent(ports, sender, sent);
+  if (nowhere.length > 0) {
+    const end = answered(await ports.posts.frontier()).seq;
+    for (const seq of nowhere) if (seq > end) states.set(seq, { state: 'gone', why: 'removed' });
+  }
+  return inOrder(sent.seqs, states);
 }
 
 /**

@@ -5,7 +5,6 @@ import { type ChildId, childId, readChildId } from '../../../domain/wire/link.ts
 import { HISTORY_MAX } from '../../../domain/wire/ops/limits.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { type Child, hasOutcome } from '../../children/child-index.ts';
-import { answered } from '../../silence.ts';
 import { directAddress } from '../direct.ts';
 import type { RequestPorts } from '../operation.ts';
 import { childStates } from './child-states.ts';
@@ -25,14 +24,10 @@ async function statesOf(ports: RequestPorts, asker: Member, children: readonly C
   const confirmed = children.filter((child) => states?.get(child) === 'absent' && child.state.kind === 'open');
   const parents = confirmed.map(({ parent }) => ({ ...parent.key, member: asker }));
   const standings = await standingsOf(ports, parents);
-  const hasUnknown = children.some((child) => states?.get(child) === 'unknown');
-  const lastSeq = hasUnknown ? answered(await ports.posts.frontier()).seq : Number.POSITIVE_INFINITY;
   return children.map((child) => {
     if (hasOutcome(child)) return child.state.kind === 'answered' ? 'answered' : 'closed';
     const state = standings[confirmed.indexOf(child)] ?? states?.get(child);
     if (state === 'wanted') return 'confirmed';
-    // A child beyond the end of CHAT was lost with an earlier CHAT. Its state would stay unknown however often the caller asks.
-    if (state === 'unknown' && (child.seq ?? 0) > lastSeq) return 'closed';
     return state === 'pending' || state === 'unknown' ? state : 'closed';
   });
 }
