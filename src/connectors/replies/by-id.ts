@@ -24,7 +24,9 @@ export async function byId(search: Search, { seen, isShown }: Shown): Promise<Re
   if (agent.open || isHostedChannel(channel)) return unknown;
   const found = await postsWithId(search).catch((error: unknown) => ({ posts: [], doubt: whyUnread(error, signal) }));
   const author = authorInRun(process.env, channel, id);
-  const posts = [...seen, ...found.posts].filter(({ from }) => from === (author ?? from) && isOf(from, to));
+  const posts = [...seen, ...found.posts].filter(
+    ({ from }) => (author === undefined || from === author) && isOf(from, to),
+  );
   if (posts.length > 0) return pickAuthor(search, posts);
 
   const isUnheardOf = found.doubt === undefined && !isShown && !isIdOfRun(process.env, id);

@@ -24,7 +24,8 @@ export function pickAuthor({ agent, channel, typed: id }: Search, candidates: re
   const isShared = recipientOf(channel) === undefined;
   const originals = candidates.filter(({ replyTo }) => replyTo !== id);
   const others = originals.filter(({ from }) => from !== agent.principal);
-  const counted = (isShared && [others, originals].find(({ length }) => length > 0)) || candidates;
+  const preferred = isShared ? [others, originals] : [];
+  const counted = preferred.find(({ length }) => length > 0) ?? candidates;
   const meant = [...new Map(counted.map((post) => [post.from, post])).values()];
   if (isShared && meant.length > 1) {
     const posts = meant.map(({ seq, from }) => `${seq === null ? 'one' : `#${seq}`} from ${from}`).join(', ');

@@ -9,8 +9,8 @@ import type { ReplyTarget } from './pick-author.ts';
 import type { Search } from './search.ts';
 
 /**
- * `#5` means the post of the channel with that number, unless a post has this id. Any other word is an id, and so is each
- * that a worker's run has from its post. The search ends within `DAEMON_WAIT_MS`.
+ * `#5` means the post of the channel with that number, unless a post has this id. Any other word is an id. So is an id that
+ * a worker's run got with its post, even if it looks like `#5`. The search ends within `DAEMON_WAIT_MS`.
  * @throws Plane3Error `reply.which-post`, `reply.no-id`, `reply.no-post`, `reply.unread`.
  */
 export async function replyTarget(
@@ -25,7 +25,7 @@ export async function replyTarget(
 }
 
 /**
- * As `replyTarget`, for a sender that needs no post. It skips the search for a run's own post, and for a direct reply without
+ * As `replyTarget`, for a caller that needs only the author. It skips the search for a run's own post, and for a direct reply without
  * `to`, whose recipient the client looks up itself.
  */
 export async function replyAuthor(agent: Agent, channel: string, typed: string, to?: string): Promise<ReplyTarget> {

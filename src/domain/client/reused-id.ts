@@ -5,7 +5,7 @@ import { digestOf } from './digest.ts';
 /** One of a sender's posts with the same id. */
 export interface Use {
   readonly seq: number;
-  /** The post's `contentDigestOf`. The daemon's answers have the digest under this name. */
+  /** The post's `contentDigestOf`. The field is called `content`, as in the daemon's answers. */
   readonly content?: number | undefined;
 }
 
@@ -16,9 +16,9 @@ export const contentDigestOf = (message: Message): number =>
 export const differ = (uses: readonly Use[]): boolean => new Set(uses.map(({ content }) => content)).size > 1;
 
 /**
- * Whether a reply to the post `seq` may be meant for a post with other content. The posts between the previous end and the next
- * one awaited an answer together, so it may be meant for any of them.
- * @param ends The sequences of the answers to the id, and of the notices that no reply will come.
+ * Whether a reply to the post `seq` may be meant for a post with other content. An *end* is an answer to the id, or a notice that
+ * no reply will come. The posts between two ends awaited an answer together, so a reply may be meant for any of them.
+ * @param ends Their sequences.
  */
 export function isAmbiguous(seq: number, uses: readonly Use[], ends: readonly number[]): boolean {
   const ascending = ends.toSorted((a, b) => a - b);

@@ -7,7 +7,7 @@ import { isSameMember, type Member, readMember } from '../names.ts';
 import { readEnvelope } from './copy.ts';
 import { type Entry, type HeaderLookup, isRetried, type Reference, readEntry } from './entry.ts';
 
-/** Any number can be a sequence of INBOX or of CHAT, but neither of the two can be the other. */
+/** A plain number is assignable to both types, but neither is assignable to the other. */
 export type InboxSeq = number & { readonly stream?: 'INBOX' };
 export type ChatSeq = number & { readonly stream?: 'CHAT' };
 

@@ -156,6 +156,7 @@ export async function standingOf(
   at: ProviderAt,
   wanted: readonly Wanted[],
 ): Promise<ReadonlyMap<string, Standing>> {
+  // The wider test of the status lets SQLite use the partial index `deliveries_active`.
   const rows = await engine.storage.query(
     sql`SELECT a.id, a.delivery_ack_seq AS cursor, a.delivery_seq > a.delivery_ack_seq AS waiting,
         CASE WHEN a.delivery_seq > a.delivery_ack_seq THEN (SELECT d.seq FROM deliveries d WHERE d.agent_id = a.id

@@ -130,6 +130,7 @@ export async function releaseAgent(
     await engine.storage.batch(releases(engine, workspace, id));
     return { outcome: 'released', id, node: textIn(live, 'location_node_id') };
   }
+  // The token has to match only if a living agent has the name.
   const [before] = await engine.storage.query(
     sql`${named} AND released_at IS NOT NULL
       AND token_hash = coalesce(${live === undefined ? null : (tokenHash ?? null)}, token_hash)

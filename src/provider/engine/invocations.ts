@@ -45,7 +45,8 @@ export async function invoke(
 
 /**
  * Cancels the pending invocations of released agents. Only the release itself outlives its agent, to stop the worker.
- * Providers find a worker by name, so it ends when the name has a new agent that is on this node or may come to it.
+ * Providers find a worker by name, so the release is cancelled too once the name has a new agent that is on this node
+ * or may come to it.
  */
 const cancelling = (engine: Engine, at: ProviderAt): Statement =>
   sql`UPDATE action_invocations AS i SET status = 'cancelled', completed_at = ${seconds(engine)}

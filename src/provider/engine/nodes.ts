@@ -132,7 +132,7 @@ export type BindOutcome =
     };
 
 /**
- * Binds an agent to a provider of a node: the one that asks, or else its only provider, or else `broker`. `default`
+ * Binds an agent to a provider of a node: the requested one, or else the only one, or else `broker`. `default`
  * counts only on a node that never had another provider. An agent that is on another node or under another provider
  * stays there; none is adopted from `default`.
  *

@@ -1,7 +1,7 @@
 /**
  * Provider rows (rules 4 and 8): registration and its rollback, stored liveness, and disconnects. Apart from the
- * registration itself, every write checks that the row still has the given instance, so that a late write cannot change
- * what another connection has taken over.
+ * registration itself, every write of a provider's row checks that the row still has the given instance, so that a late
+ * write cannot change what another connection has taken over.
  */
 import { type CapabilityVerdicts, isProtocolCapability } from '../../domain/provider/capabilities.ts';
 import type { AdvertisedCapability } from '../../domain/provider/frames.ts';

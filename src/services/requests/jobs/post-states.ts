@@ -162,8 +162,8 @@ export async function sentStates(ports: PeriodParts, sender: Lifecycle, sent: Se
 }
 
 /**
- * As `sentStates`, for posts that are known to have been in CHAT. If such a post is nowhere, and its sequence is beyond the
- * end of CHAT, it was lost with an earlier CHAT.
+ * As `sentStates`, for posts that are known to have been in CHAT. If such a post is neither pending nor parked, and its
+ * sequence is beyond the end of CHAT, it was lost with an earlier CHAT.
  */
 export async function postedStates(ports: PeriodParts, sender: Lifecycle, sent: Sent): Promise<States> {
   const { states, nowhere = [] } = await lookAtSent(ports, sender, sent);

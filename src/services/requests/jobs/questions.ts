@@ -23,10 +23,10 @@ async function statesOf(ports: RequestPorts, asker: Member, children: readonly C
   const states = await childStates(ports, asker, children).catch(noneIfGone);
   const confirmed = children.filter((child) => states?.get(child) === 'absent' && child.state.kind === 'open');
   const parents = confirmed.map(({ parent }) => ({ ...parent.key, member: asker }));
-  const standings = await standingsOf(ports, parents);
+  const standings = new Map((await standingsOf(ports, parents)).map((standing, at) => [confirmed[at], standing]));
   return children.map((child) => {
     if (hasOutcome(child)) return child.state.kind === 'answered' ? 'answered' : 'closed';
-    const state = standings[confirmed.indexOf(child)] ?? states?.get(child);
+    const state = standings.get(child) ?? states?.get(child);
     if (state === 'wanted') return 'confirmed';
     return state === 'pending' || state === 'unknown' ? state : 'closed';
   });
