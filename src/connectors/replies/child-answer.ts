@@ -43,7 +43,7 @@ export async function checkChildAnswer(agent: Agent, reply: Reply): Promise<Chil
   const { replyTo: id, to, channel = '', addendum } = reply;
   const name = to === undefined ? recipientOf(channel) : nameOf(agentNamed(to));
   if (!id || name === undefined || agent.open) return { warnings: [] };
-  // On the agent's own channel, only the question can name its asker.
+  // Without `to`, on the agent's own channel, only the question can name its asker.
   const asker = to === undefined && isDirectChannelOf(channel, agent.principal) ? undefined : name;
   const isToChild = !addendum && readChildId(id) !== undefined;
   if (isToChild && isOwnRun(agent, id)) return { warnings: [] };

@@ -25,7 +25,7 @@ export async function replyTarget(
 }
 
 /**
- * As `replyTarget`, for a caller that needs only the author. It skips the search for a run's own post, and for a direct reply without
+ * As `replyTarget`, for a caller that can do without the post. It skips the search for a run's own post, and for a direct reply without
  * `to`, whose recipient the client looks up itself.
  */
 export async function replyAuthor(agent: Agent, channel: string, typed: string, to?: string): Promise<ReplyTarget> {

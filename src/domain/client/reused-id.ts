@@ -18,7 +18,7 @@ export const differ = (uses: readonly Use[]): boolean => new Set(uses.map(({ con
 /**
  * Whether a reply to the post `seq` may be meant for a post with other content. An *end* is an answer to the id, or a notice that
  * no reply will come. The posts between two ends awaited an answer together, so a reply may be meant for any of them.
- * @param ends Their sequences.
+ * @param ends The ends' sequences.
  */
 export function isAmbiguous(seq: number, uses: readonly Use[], ends: readonly number[]): boolean {
   const ascending = ends.toSorted((a, b) => a - b);
