@@ -299,6 +299,9 @@ it('after the loss of CHAT, a question that was read but not answered is asked a
   await succeed('down');
   rmSync(globSync(`${ws.root}/.cotal/broker/store/jetstream/*/streams/CHAT_main`)[0], { recursive: true });
   await up();
+  // A reply that came before the second run has suspended would save the third.
+  const hasSuspendedAgain = () => release.outcomes.filter((outcome) => outcome === 'suspended').length === 2;
+  await until(hasSuspendedAgain, 'the job is not woken', 60_000);
   ann.serve(echo);
   const { posts } = await user.take({ limit: 1, waitMs: 60_000 });
   expect(posts.map(({ message }) => textOf(message))).toEqual(['v1: re v1']);
