@@ -1,6 +1,10 @@
-/** After a compaction, the broker can name a deleted message as a subject's last. That is no damage, but damage still is. */
+/**
+ * After a compaction, nats-server before 2.15.4 can name a deleted message as a subject's last. That is no damage, but damage
+ * still is.
+ */
 import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { isAtLeast } from '../../../src/domain/launcher/versions.ts';
 import { entriesOf, entrySubject, witnessSubject } from '../../../src/domain/wire/subjects.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
@@ -25,6 +29,10 @@ beforeAll(async () => {
 });
 afterAll(() => mesh.dispose());
 
+const hasFault = () => !isAtLeast(mesh.binary.version, '2.15.4');
+/** What a read behind the last message gives where the fault cannot be told from damage. */
+const unproven = () => (hasFault() ? { kind: 'silent', damaged: true } : { kind: 'read', messages: [], pending: 0 });
+
 async function storeOf(stream = INBOX) {
   const connection = await connectAsAccount(mesh);
   const { streams } = await jetstreamManager(connection, { timeout: 60_000 });
@@ -48,7 +56,7 @@ async function storeOf(stream = INBOX) {
       await fill(1);
       for (const each of [...fillers, seq]) await streams.deleteMessage(stream, each, false);
       const last = await collect(broker, stream, { multi_last: [subject], seq, batch: 1, max_bytes: 1 });
-      expect(last.end, 'the broker has not shown its fault').toBe('unread');
+      expect(last.end, `the fault of nats-server ${mesh.binary.version}`).toBe(hasFault() ? 'unread' : 'counted');
     },
   };
 }
@@ -109,18 +117,18 @@ it('a link learns that the deleted entry is gone, and the others are not', async
   expect(await entries.gone({ member, entrySeqs: seqs, depth: 3 })).toEqual({ kind: 'read', entrySeqs: [seqs[2]] });
 });
 
-it('a subject that is larger than a page is not proven whole', async () => {
+it('a subject that is larger than a page is not proven whole if the broker has the fault', async () => {
   const { store, filter, seqs } = await withDeletedLast('erin', { older: Array(8).fill(LARGE) });
-  expect(await store.page({ filter, after: seqs[1], limit: 10 })).toMatchObject({ kind: 'silent', damaged: true });
+  expect(await store.page({ filter, after: seqs[1], limit: 10 })).toMatchObject(unproven());
 });
 
-it('in CHAT, an unreadable last message still counts as damage', async () => {
+it('in CHAT, an unreadable last message still counts as damage if the broker has the fault', async () => {
   const { store, publish, fillFile, deleteLast } = await storeOf('CHAT_main');
   const [subject, seqs] = [`${OF_ANN}.team.b`, []];
   await fillFile();
   for (const text of ['1', '2', '3']) seqs.push(await publish(subject, text));
   await deleteLast(subject, seqs[2]);
-  expect(await store.page({ filter: subject, after: seqs[1], limit: 10 })).toMatchObject({ damaged: true });
+  expect(await store.page({ filter: subject, after: seqs[1], limit: 10 })).toMatchObject(unproven());
 });
 
 it('a last message that is really damaged is never taken for a deleted one', async () => {
