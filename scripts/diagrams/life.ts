@@ -1,5 +1,5 @@
-/** The daemon's life: its machine, reduced to the five phases that its states are tagged with. */
-import { daemonMachine, type Phase, phases } from '../../src/machines/daemon/daemon.machine.ts';
+/** The daemon's life: its machine, reduced to its five main states. */
+import { type Phase, phases } from '../../src/machines/daemon/daemon.machine.ts';
 import type { StateGraph } from '../../test/support/paths/graph.ts';
 import type { State } from '../../test/support/paths/model.ts';
 import type { Chart } from './chart.ts';
@@ -22,8 +22,9 @@ export function phasesAfter({ edges, states }: StateGraph, phase: Phase): Phase[
 }
 
 export function lifeChart(graph: StateGraph): Chart {
+  const nodes = graph.states.flatMap(({ snapshot }) => snapshot._nodes);
   const states = phases.map((name) => {
-    const { type, description } = daemonMachine.getStateNodeById(name);
+    const { type, description } = nodes.find(({ key }) => key === name);
     const kind = type === 'final' ? type : ('atomic' as const);
     return { path: name, name, kind, description, tags: [], lines: [], children: [] };
   });

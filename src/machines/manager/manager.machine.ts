@@ -278,11 +278,11 @@ export const managerMachine = manager.createMachine({
             Opening: {
               invoke: effect('openServices', ({ context }) => ({ processEpoch: context.processEpoch })),
               on: {
-                'services.open': 'Railed',
+                'services.open': 'Answering',
                 'services.refused': failing('services', ({ reason }) => reason),
               },
             },
-            Railed: {
+            Answering: {
               description: 'Takes requests on its rail.',
               invoke: ongoing('serveRail'),
               initial: 'Binding',
@@ -320,8 +320,8 @@ export const managerMachine = manager.createMachine({
                 },
               },
             },
-            Doubted: { description: 'Registered and open, but not serving.', on: { 'lease.held': 'Railed' } },
-            RailLost: { after: { railAgain: 'Railed' } },
+            Doubted: { description: 'Registered and open, but not serving.', on: { 'lease.held': 'Answering' } },
+            RailLost: { after: { railAgain: 'Answering' } },
           },
         },
 

@@ -88,8 +88,9 @@ describe('phases', () => {
     expect(new Set(entering.map(({ step }) => step.fact.type))).toEqual(new Set(['lease.held']));
   });
 
-  it('the states that group the daemon machine into phases (Starting, Serving, ...) define no timers of their own', () => {
-    expect(phases.flatMap((phase) => daemonMachine.getStateNodeById(phase).after)).toEqual([]);
+  it.each(phases)('%s is a state, which has its name as a tag and no timer of its own', (phase) => {
+    const nodes = new Set(graph.states.flatMap(({ snapshot }) => snapshot._nodes));
+    expect([...nodes].filter(({ key }) => key === phase)).toMatchObject([{ tags: [phase], after: [] }]);
   });
 
   it('diagrams/life.svg is up to date (npm run generate)', async () => {

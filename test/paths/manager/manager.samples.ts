@@ -23,7 +23,7 @@ const END_OF: Readonly<Record<string, string>> = {
 const effectsMention = (step: { effects: readonly { kind: string }[] }, type: string): boolean =>
   JSON.stringify(step.effects).includes(`"${type}"`);
 
-const RAILED = 'Running.Up.Railed';
+const ANSWERING = 'Running.Up.Answering';
 
 /** One id for both kinds: each further one doubles the states. test/integration/manager/tasks.test.ts runs several. */
 const TASK = 'task.1';
@@ -49,11 +49,11 @@ const invariants: readonly Invariant<Context>[] = [
     says: 'a starting manager marks its lease as ready only when it listens for commands',
     when: (step) =>
       effectsMention(step, 'service.ready') ||
-      (step.before.begun && step.before.is(`${RAILED}.Binding`) && step.received('rail.bound')) ||
-      (step.before.begun && step.before.is(`${RAILED}.Declaring`) && step.received('lease.held')),
+      (step.before.begun && step.before.is(`${ANSWERING}.Binding`) && step.received('rail.bound')) ||
+      (step.before.begun && step.before.is(`${ANSWERING}.Declaring`) && step.received('lease.held')),
     holds: (step) => {
-      const bound = step.before.is(`${RAILED}.Binding`) && step.received('rail.bound');
-      const isBack = step.before.is(`${RAILED}.Declaring`) && step.received('lease.held');
+      const bound = step.before.is(`${ANSWERING}.Binding`) && step.received('rail.bound');
+      const isBack = step.before.is(`${ANSWERING}.Declaring`) && step.received('lease.held');
       return effectsMention(step, 'service.ready') === (bound || isBack) || step.fact.type;
     },
   },
@@ -62,7 +62,9 @@ const invariants: readonly Invariant<Context>[] = [
     says: 'the manager starts to serve only after its lease was stored as ready',
     when: (step) => step.after.tagged('serving') && !(step.before.begun && step.before.tagged('serving')),
     holds: (step) =>
-      (step.before.is(`${RAILED}.Declaring`) && step.received('lease.ready') && effectsMention(step, 'tellServing')) ||
+      (step.before.is(`${ANSWERING}.Declaring`) &&
+        step.received('lease.ready') &&
+        effectsMention(step, 'tellServing')) ||
       step.fact.type,
   },
   {
@@ -158,7 +160,7 @@ const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'MG3',
     says: 'when the manager is no longer sure that it holds its lease, it stops answering commands and renewing credentials',
-    when: (step) => step.before.begun && step.before.is(RAILED) && step.received('lease.doubted'),
+    when: (step) => step.before.begun && step.before.is(ANSWERING) && step.received('lease.doubted'),
     holds: (step) =>
       (step.stopped('serveRail') && !step.after.running('renewal') && step.after.is('Running.Up.Doubted')) ||
       'it serves on',
@@ -167,7 +169,7 @@ const invariants: readonly Invariant<Context>[] = [
     clause: 'MG3',
     says: 'after losing its subscription to commands, the manager checks its lease and subscribes again after a pause',
     when: (step) =>
-      (step.before.begun && step.before.is(RAILED) && step.received('rail.lost')) ||
+      (step.before.begun && step.before.is(ANSWERING) && step.received('rail.lost')) ||
       effectsMention(step, 'doubt.raised'),
     holds: (step) =>
       (step.after.is('Running.Up.RailLost') &&
@@ -338,8 +340,8 @@ export const samples = samplesOf(managerMachine, {
   abstractContext: ({ end, mayRenew }) => ({ end, mayRenew }),
   bounded: {
     'Running.Up.Claiming': 'the lease, which reports or fails',
-    'Running.Up.Railed.Binding': 'the connection, which answers or is lost',
-    'Running.Up.Railed.Declaring': 'the lease, which reports or fails',
+    'Running.Up.Answering.Binding': 'the connection, which answers or is lost',
+    'Running.Up.Answering.Declaring': 'the lease, which reports or fails',
     'Running.Up.Doubted': 'the lease, which reports or fails',
   },
   happyPath: [
@@ -348,9 +350,9 @@ export const samples = samplesOf(managerMachine, {
     'proof.ended → Running.Up.Repairing',
     'Running.Up.Registering',
     'Running.Up.Opening',
-    'Running.Up.Railed.Binding',
-    'Running.Up.Railed.Declaring',
-    'Running.Up.Railed.Serving.Renewing',
+    'Running.Up.Answering.Binding',
+    'Running.Up.Answering.Declaring',
+    'Running.Up.Answering.Serving.Renewing',
     'stop.requested → Running.Ending.Closing',
     'Running.Ending.Releasing',
     'lease.released → Running.Ending.Leaving',
