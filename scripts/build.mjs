@@ -13,6 +13,7 @@ const tsc = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json', '--
 execFileSync(process.execPath, tsc, { stdio: 'inherit' });
 for (const path of [
   'provider/migrations',
+  'provider/storage/after-restore.sql',
   'inspector/page',
   'services/log/load-pino.cjs',
   'connectors/session/plugin',

@@ -5,7 +5,8 @@ import { hashToken } from '../../src/provider/engine/keys.ts';
 import { roomy } from './support/bounds.ts';
 import { openInProcess } from './support/in-process-stage.ts';
 import { Peer } from './support/peer.ts';
-import type { Site } from './support/site.ts';
+import { plantAgents } from './support/rows.ts';
+import { Site } from './support/site.ts';
 import { siteEach } from './support/site-each.ts';
 import { openWorkerd } from './support/workerd-stage.ts';
 
@@ -35,6 +36,84 @@ describe.each([
   const create = async (name: string) => (await site.api('POST', '/v1/agents', { name })).data;
   const bind = async (name: string) =>
     (await site.api('POST', `/v1/nodes/${site.node}/agents`, { agent_name: name })).data;
+
+  describe('lists', () => {
+    const names = (items) => items.map(({ name }) => name);
+    async function pages(path: string, headers = {}) {
+      const all = [];
+      for (let next = ''; next !== null;) {
+        const { data, cursor } = await site.api('GET', `${path}&cursor=${next}`, undefined, headers);
+        expect(cursor.has_more).toBe(cursor.next !== null);
+        all.push(data);
+        next = cursor.next;
+      }
+      return all;
+    }
+
+    it.each([{}, RELAY])('the agents of a workspace are listed as they are shown singly, with %j', async (headers) => {
+      await site.agent(await site.bound(), 'bob');
+      await site.api('POST', '/v1/agents', { name: 'ann', persona: 'reviews', auto_join_general: false });
+      await create('gone');
+      await site.api('POST', '/v1/agents/release', { name: 'gone' });
+      await (await Site.make(site.stage)).api('POST', '/v1/agents', { name: 'foreign' });
+      await site.post('behind');
+      const get = async (path: string) => (await site.api('GET', `/v1/agents${path}`, undefined, headers)).data;
+      expect(await get('')).toEqual([await get('/ann'), await get('/bob')]);
+      expect(await get('?status=online')).toMatchObject([{ name: 'bob', delivery_seq: 1, delivery_ack_seq: 0 }]);
+    });
+
+    it('the nodes are listed with their status and without tokens, also by the SDK', async () => {
+      await site.agent(await site.bound({ capabilities: [{ name: 'release' }] }), 'ann');
+      const node = { name: 'down', kind: 'ws', role: 'broker', version: '1' };
+      await site.api('POST', '/v1/nodes', { ...node, node_id: `down_${site.node}` });
+      const idle = { handlers_live: 0, load: null, active_agents: 0, max_agents: 0, last_heartbeat_at: null };
+      expect((await site.api('GET', '/v1/nodes?status=offline')).data).toEqual([
+        { ...node, ...idle, id: `down_${site.node}`, status: 'offline', created_at: expect.any(Number) },
+      ]);
+      expect((await pages('/v1/nodes?limit=1')).map(names)).toEqual([['down'], [site.node]]);
+      const { agents, nodes } = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
+      expect(await nodes.list()).toMatchObject([
+        { name: 'down', live: false, lastHeartbeatAt: null },
+        { name: site.node, live: true, lastHeartbeatAt: expect.stringMatching(/Z$/) },
+      ]);
+      expect(names(await nodes.list({ name: 'down' }))).toEqual(['down']);
+      expect(names(await nodes.list({ capability: 'release' }))).toEqual([site.node]);
+      expect(await agents.list()).toEqual([await agents.get('ann')]);
+      expect(await agents.list({ status: 'away' })).toEqual([]);
+    });
+
+    it('a page has up to 1,000 items, and its cursor can be put into a URL as it is', async () => {
+      const planted = names(await plantAgents(site, 1_001)).sort();
+      expect((await pages('/v1/agents?status=all', RELAY)).map(names)).toEqual([
+        planted.slice(0, 1_000),
+        planted.slice(1_000),
+      ]);
+      const other = await Site.make(site.stage);
+      const odd = ['a b', 'a&b', 'a+b', 'a,', 'grün'];
+      for (const name of odd) await other.api('POST', '/v1/agents', { name });
+      site = other;
+      expect((await pages('/v1/agents?limit=1')).flatMap(names)).toEqual(odd);
+    });
+
+    it('pages of large agents end at about 4 MiB, and leave none out', async () => {
+      const planted = names(await plantAgents(site, 300)).sort();
+      const large = "UPDATE agents SET metadata = json_object('a', hex(zeroblob(8000))) WHERE workspace_id = ?";
+      await site.rows(large, site.workspace);
+      const all = await pages('/v1/agents?status=all', RELAY);
+      expect(all.flatMap(names)).toEqual(planted);
+      expect(all.map((page) => Math.round(JSON.stringify(page).length / 2 ** 20))).toEqual([4, 1]);
+    });
+
+    it.each(['/v1/agents', '/v1/nodes'])('%s needs the workspace’s key, and names a wrong parameter', async (path) => {
+      for (const token of [site.token, (await create('ann')).token])
+        expect((await site.api('GET', path, undefined, as(token))).status).toBe(403);
+      for (const query of ['limit=0', 'limit=1001', 'limit=x', 'cursor=ann', 'status=down', 'page=2'])
+        expect(await site.api('GET', `${path}?${query}`)).toMatchObject({
+          status: 400,
+          error: { message: expect.stringContaining(query.split('=')[0]) },
+        });
+    });
+  });
 
   it('messages sent with the third-party Relaycast SDK arrive once, even if repeated with the same idempotency key', async () => {
     const peer = await site.bound();

@@ -105,6 +105,14 @@ it.each([65, 600])(
   },
 );
 
+it('the sweep of an idle node reads three rows for each agent, and writes none', async () => {
+  await ready(200);
+  await stage.sweep(site.at);
+  const cost = await costOf(() => stage.sweep(site.at));
+  expect(cost.rowsWritten).toBe(0);
+  expect(cost.rowsRead).toBeLessThan(20 + 3 * 200);
+});
+
 it('the hosted server does not reread an agent’s unacknowledged backlog when its provider resends an unchanged agent list', async () => {
   const agents = await plantAgents(site, 1);
   await plantPosts(site, agents, 5_000);

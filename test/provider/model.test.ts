@@ -19,7 +19,8 @@ const bounds = {
   HOSTED_ATTACH_MS: '900',
   HOSTED_REAP_MS: '1300',
   HOSTED_UNBOUND_MS: '1300',
-  HOSTED_RETRY_MS: '300',
+  // An object cannot be evicted during a sweep, so sweeps must not run back to back on a busy machine.
+  HOSTED_RETRY_MS: '600',
 };
 const { MODEL_SEED: only, MODEL_SEEDS: count = '6', MODEL_FROM: from = '1', MODEL_ON: on = '' } = process.env;
 const seeds =

@@ -207,6 +207,21 @@ describe.each([
       expect(logged('cursor.stuck', data.agent_id).filter((line) => /seq\W+1,/.test(line))).toHaveLength(1);
     });
 
+    it('a post that is never sent, because the connected provider does not list the agent, is reported as stuck', async () => {
+      const id = await site.agent(await site.bound(), 'ann');
+      const peer = await site.bound();
+      await site.post('never sent');
+      expect(await until(async () => (await ann()).stuck, ann)).toEqual({ seq: 1, since: expect.any(Number) });
+      expect(await site.statuses(id)).toEqual(['queued']);
+      expect(await until(() => logged('cursor.stuck', id)[0], site.stage.logs)).toContain('has not listed the agent');
+      // Once it is listed, it is stuck for another reason.
+      await site.inventory(peer, [{ id, name: 'ann' }]);
+      expect(await until(() => logged('cursor.stuck', id)[1], site.stage.logs)).toContain('check the agent');
+      peer.send({ type: 'delivery.ack', agent: 'ann', up_to_seq: 1 });
+      await site.caughtUp();
+      expect(await ann()).not.toHaveProperty('stuck');
+    });
+
     it('the post is reported as stuck although the clock was set back since the agent became ready', async () => {
       const peer = await site.bound();
       const id = await site.agent(peer, 'ann');

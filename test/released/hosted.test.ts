@@ -1,5 +1,5 @@
 /** The database that each release wrote, and the answers that it gave on it, against `cotal hosted serve` of today. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -130,3 +130,25 @@ it.each(RELEASES)(
     expect(texts()).toEqual(['plan 2', 'plan 3 grün', 'plan 4']);
   },
 );
+
+it('a backup from release f0fef52 is restored whole, with a new id for the agent of its relay broker', async () => {
+  unpack('hosted-backup-f0fef52.tgz', ws.folder);
+  const { id, token } = JSON.parse(readFileSync(join(ws.folder, 'expected.json'), 'utf8'));
+  renameSync(join(ws.folder, 'hosted.backup'), db);
+  const tables = [
+    'workspaces',
+    'nodes',
+    'agent_node_bindings',
+    'channels',
+    'channel_members',
+    'messages',
+    'deliveries',
+  ];
+  const dump = () => tables.map((name) => rows(`SELECT * FROM ${name} ORDER BY rowid`));
+  const before = JSON.stringify(dump());
+  const response = await fetch(`${await serve()}/v1/agent`, { headers: { authorization: `Bearer ${token}` } });
+  const { data } = await response.json();
+  expect(data).toMatchObject({ name: 'w', delivery_ack_seq: 1, delivery_seq: 2, advice: expect.any(String) });
+  expect(data.id).not.toBe(id);
+  expect(dump()).toEqual(JSON.parse(before.replaceAll(id, data.id)));
+});

@@ -39,8 +39,8 @@ export const providerEvents = defineEvents({
   },
   'cursor.stuck': {
     level: 'warn',
-    line: '! hosted: {agent} on node {node} does not acknowledge delivery {seq}',
-    meaning: 'An agent does not acknowledge this delivery. Once its window is full, it gets no more.',
+    line: '! hosted: {agent} on node {node} does not acknowledge delivery {seq}: {advice}',
+    meaning: 'An agent of a connected provider has not acknowledged its next delivery, or was never sent it.',
   },
   'delivery.skipped': {
     level: 'warn',
@@ -73,6 +73,11 @@ export const providerEvents = defineEvents({
     level: 'warn',
     line: '! hosted: {count} more of {kind} in the last minute',
     meaning: 'Ten lines of a kind are printed in a minute. With `COTAL_LOG_LEVEL=warn`, every event is logged.',
+  },
+  'hosted.restored': {
+    level: 'warn',
+    line: '! hosted: agents that get nothing yet: {count}, because {advice}',
+    meaning: 'A restore has given new ids to the agents of a relay broker. Their messages wait until they are resumed.',
   },
   'hosted.listening': {
     level: 'info',

@@ -24,7 +24,7 @@ const settings = {
   projectMs: ['HOSTED_PROJECT_MS', 20_000],
   /** Time between two attempts to send the queued rows of live identities. */
   retryMs: ['HOSTED_RETRY_MS', 30_000],
-  /** After a ready agent has not acknowledged its next delivery for this long, its cursor counts as stuck. */
+  /** After a connected provider's agent has not acknowledged its next delivery for this long, its cursor counts as stuck. */
   stuckMs: ['HOSTED_STUCK_MS', 60_000],
   /** Smallest wait suggested on a conflict; the largest is `attachMs`. */
   guidanceLeastMs: ['HOSTED_GUIDANCE_LEAST_MS', 250],

@@ -12,9 +12,10 @@ import type { Dialect } from './dialect.ts';
 
 export interface Views {
   workspace(row: Row): object;
-  agent(agent: Agent, workspace: string): Promise<object>;
+  agents(agents: readonly Agent[], workspace: string): Promise<readonly object[]>;
   release(agent: { readonly id: string; readonly name: string }): object;
   node(node: { readonly id: string; readonly token: string }): Promise<object>;
+  listedNode(row: Row): object;
   binding(bound: Bound, agent: string): Promise<object>;
   channel(row: Row): object;
   newChannel(row: Row): object;
@@ -24,9 +25,10 @@ export interface Views {
 
 const native: Views = {
   workspace: (row) => row,
-  agent: async (agent) => agent,
+  agents: async (agents) => agents,
   release: (agent) => agent,
   node: async (node) => node,
+  listedNode: (row) => row,
   binding: async ({ agent, node, provider }, name) => ({ agent_id: agent, agent_name: name, node_id: node, provider }),
   channel: ({ topic, ...row }) => ({ ...row, topic: topic ?? undefined }),
   newChannel: ({ id, name, topic }) => ({ id, name, topic: topic ?? undefined }),
@@ -38,15 +40,26 @@ const iso = (seconds: unknown): string => new Date(Number(seconds) * 1_000).toIS
 const dated = (row: Readonly<Record<string, unknown>>): object => ({ ...row, created_at: iso(row.created_at) });
 const joined = (row: Row): object => ({ ...row, role: 'member', joined_at: iso(row.joined_at) });
 
+const relayNode = (row: Row): object => ({
+  ...dated(row),
+  live: row.status === 'online',
+  handlers_live: row.handlers_live !== 0,
+  load: row.load ?? 0,
+});
+
 const relay = (engine: Engine): Views => ({
   workspace: dated,
-  agent: async (agent, workspace) => ({
-    persona: null,
-    ...dated(agent),
-    stuck: agent.stuck && { ...agent.stuck, since: iso(agent.stuck.since) },
-    workspace_id: workspace,
-    channels: (await channelsOf(engine, agent.id)).map(joined),
-  }),
+  async agents(agents, workspace) {
+    const ids = agents.map(({ id }) => id);
+    const channels = Map.groupBy(await channelsOf(engine, ids), (row) => row.agent_id);
+    return agents.map((agent) => ({
+      persona: null,
+      ...dated(agent),
+      stuck: agent.stuck && { ...agent.stuck, since: iso(agent.stuck.since) },
+      workspace_id: workspace,
+      channels: (channels.get(agent.id) ?? []).map(({ agent_id: _, ...row }) => joined(row)),
+    }));
+  },
   release: ({ id, name }) => ({
     invocation_id: `release_${id}`,
     action_name: 'release',
@@ -54,11 +67,11 @@ const relay = (engine: Engine): Views => ({
     status: 'completed',
     created_at: new Date(engine.now()).toISOString(),
   }),
-  async node(node) {
-    const row = await findNode(engine, node.id);
-    const state = { live: row.status === 'online', handlers_live: row.handlers_live !== 0, load: row.load ?? 0 };
-    return { ...dated(row), ...state, ...node };
-  },
+  node: async (node) => ({ ...relayNode(await findNode(engine, node.id)), ...node }),
+  listedNode: (row) => ({
+    ...relayNode(row),
+    last_heartbeat_at: row.last_heartbeat_at && iso(row.last_heartbeat_at),
+  }),
   async binding(bound, agent) {
     const { name, kind, role } = await findNode(engine, bound.node);
     const node = { node_name: name, node_kind: kind, node_role: role };

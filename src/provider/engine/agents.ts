@@ -6,6 +6,7 @@ import type { FrameErrorCode } from '../../domain/provider/codes.ts';
 import { isConflict, numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { hashToken, newToken } from './keys.ts';
+import { unstuckIfUnsent } from './stuck.ts';
 
 export type AgentOutcome =
   | { readonly outcome: 'done'; readonly agent: string; readonly name: string; readonly token: string }
@@ -93,7 +94,7 @@ export async function recoverAgent(
         session_ref = coalesce(${session.session ?? null}, session_ref),
         invocation_id = coalesce(${session.invocation ?? null}, invocation_id),
         resumable = coalesce(${session.resumable === undefined ? null : Number(session.resumable)}, resumable),
-        last_seen_at = ${seconds(engine)}
+        last_seen_at = ${seconds(engine)}, ${unstuckIfUnsent}
       WHERE id = ${expected} AND location_node_id = ${at.node} AND provider_name = ${at.provider}
         AND released_at IS NULL RETURNING id`,
   ]);

@@ -1,13 +1,13 @@
 /** Channels and their members. */
-import { type Row, type Statement, sql } from '../storage/port.ts';
+import { listed, type Row, type Statement, sql } from '../storage/port.ts';
 import { type Engine, seconds } from './engine.ts';
 import { lookAgain } from './retention.ts';
 
-/** The channels that the agent with this id has joined. */
-export const channelsOf = (engine: Engine, agent: string): Promise<readonly Row[]> =>
+/** The channels that the agents with these ids have joined. */
+export const channelsOf = (engine: Engine, agents: readonly string[]): Promise<readonly Row[]> =>
   engine.storage.query(
-    sql`SELECT c.id, c.name, m.joined_at FROM channel_members m JOIN channels c ON c.id = m.channel_id
-      WHERE m.agent_id = ${agent} ORDER BY c.name`,
+    sql`SELECT m.agent_id, c.id, c.name, m.joined_at FROM channel_members m JOIN channels c ON c.id = m.channel_id
+      WHERE m.agent_id IN (SELECT value FROM json_each(${listed(agents)})) ORDER BY c.name`,
   );
 
 export const listChannels = (engine: Engine, workspace: string) =>

@@ -3,9 +3,11 @@ import { isConflict, type Row, sql, textIn } from '../storage/port.ts';
 import { eventOf, joinsGeneral, releases } from './agents.ts';
 import { type Engine, seconds } from './engine.ts';
 import { hashToken, newToken } from './keys.ts';
+import { type ListQuery, type Page, readPage } from './lists.ts';
+import { awaitsResuming, RESUME_ADVICE } from './restored.ts';
 
 const columns = sql`id, name, type, metadata, status, location_type, location_node_id, provider_name, delivery_ack_seq,
-  delivery_seq, created_at, profile, stuck_seq, stuck_since`;
+  delivery_seq, created_at, profile, stuck_seq, stuck_since, ${awaitsResuming} AS restored`;
 
 /** The public fields of an agent; never its token. */
 export type Agent = Readonly<Record<string, unknown>> & {
@@ -14,12 +16,13 @@ export type Agent = Readonly<Record<string, unknown>> & {
   readonly stuck?: { readonly seq: number; readonly since: number };
 };
 
-const shown = ({ profile, stuck_seq: seq, stuck_since: since, ...row }: Row): Agent => ({
+const shown = ({ profile, stuck_seq: seq, stuck_since: since, restored, ...row }: Row): Agent => ({
   ...row,
   id: String(row.id),
   metadata: JSON.parse(textIn(row, 'metadata') ?? '{}') as unknown,
   ...(JSON.parse(String(profile)) as object),
   ...(seq === Number(row.delivery_ack_seq) + 1 ? { stuck: { seq, since: Number(since) } } : {}),
+  ...(restored === 1 ? { advice: RESUME_ADVICE } : {}),
 });
 
 export async function createAgent(
@@ -57,6 +60,14 @@ export async function findAgent(engine: Engine, { workspace, name }: { workspace
     sql`SELECT ${columns} FROM agents WHERE workspace_id = ${workspace} AND name = ${name} AND released_at IS NULL`,
   );
   return row && shown(row);
+}
+
+export async function listAgents(engine: Engine, query: ListQuery): Promise<Page<Agent>> {
+  // The relay dialect adds the agent's channels, each with about 256 bytes at most.
+  const bytes = sql`octet_length(metadata) + octet_length(profile)
+    + 256 * (SELECT count(*) FROM channel_members WHERE agent_id = agents.id)`;
+  const page = await readPage(engine, query, { table: sql`agents`, columns, where: sql`released_at IS NULL`, bytes });
+  return { ...page, items: page.items.map(shown) };
 }
 
 /** Returns undefined if no agent has this name. */

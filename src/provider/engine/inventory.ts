@@ -16,6 +16,7 @@ import { type Certificate, certificates, certifying } from './certify.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { dispatchedTo, OPEN } from './invocations.ts';
 import { adoptAgents } from './nodes.ts';
+import { unstuckIfUnsent } from './stuck.ts';
 
 export interface InventoryOutcome {
   readonly certificates: readonly Certificate[];
@@ -104,7 +105,7 @@ function statements(
     sql`UPDATE agents SET status = 'offline'
       WHERE workspace_id = ${at.workspace} AND location_node_id = ${at.node} AND provider_name = ${at.provider}
         AND released_at IS NULL AND status <> 'offline' AND id NOT IN (SELECT value FROM json_each(${ids}))`,
-    sql`UPDATE agents SET status = 'online', last_seen_at = ${seconds(engine)},
+    sql`UPDATE agents SET status = 'online', last_seen_at = ${seconds(engine)}, ${unstuckIfUnsent},
         session_ref = coalesce(j.value ->> 'session_ref', session_ref),
         invocation_id = coalesce(j.value ->> 'invocation_id', invocation_id)
       FROM json_each(${listed(changed)}) j WHERE agents.id = j.value ->> 'agent_id' AND ${isAgentOf(at)}`,

@@ -8,6 +8,7 @@ import { isConflict, listed, type Row, sql, textIn } from '../storage/port.ts';
 import { eventOf } from './agents.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { callerOf, hashToken, isNodeToken, newToken } from './keys.ts';
+import { type ListQuery, type Page, readPage } from './lists.ts';
 
 export type NodeOutcome =
   | { readonly outcome: 'created' | 'known'; readonly token: string }
@@ -107,12 +108,27 @@ export async function adoptAgents(engine: Engine, at: ProviderAt, members: reado
 }
 
 /** The public fields of a node. */
+const columns = sql`id, name, kind, role, version, status, handlers_live, load, active_agents, max_agents, created_at`;
+
 export async function findNode(engine: Engine, id: string): Promise<Row> {
-  const [row = {}] = await engine.storage.query(
-    sql`SELECT name, kind, role, status, handlers_live, load, active_agents, max_agents, created_at
-      FROM nodes WHERE id = ${id}`,
-  );
+  const [row = {}] = await engine.storage.query(sql`SELECT ${columns} FROM nodes WHERE id = ${id}`);
   return row;
+}
+
+/** With `capability`, lists only the nodes that have a provider with that capability. */
+export function listNodes(
+  engine: Engine,
+  { capability, ...query }: ListQuery & { readonly capability?: string | undefined },
+): Promise<Page<Row>> {
+  const isCapable = sql`EXISTS (SELECT 1 FROM node_providers p, json_each(p.capabilities) c
+    WHERE p.workspace_id = nodes.workspace_id AND p.node_id = nodes.id AND c.value ->> 'name' = ${capability ?? null})`;
+  const where = capability === undefined ? sql`true` : isCapable;
+  return readPage(engine, query, {
+    table: sql`nodes`,
+    columns: sql`${columns}, last_heartbeat_at`,
+    where,
+    bytes: sql`0`,
+  });
 }
 
 export interface Bound {
@@ -175,7 +191,7 @@ export async function bindAgent(
   const [, bound] = await engine.storage.batch([
     sql`UPDATE agents SET location_type = 'via_node', location_node_id = ${node}, provider_name = ${provider},
         origin_node_id = coalesce(origin_node_id, ${node}),
-        session_ref = coalesce(${request.session ?? null}, session_ref)
+        session_ref = coalesce(${request.session ?? null}, session_ref), last_seen_at = ${now}
       WHERE id = ${id} AND released_at IS NULL AND location_type = 'self_connected'`,
     sql`INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, status, created_at, updated_at)
       SELECT ${engine.newId('bind')}, workspace_id, id, location_node_id, 'active', ${now}, ${now} FROM agents

@@ -1,6 +1,7 @@
 /** Stuck cursors (rule 7): finds them, and records what an operator or a node skips. */
-import { listed, sql } from '../storage/port.ts';
-import { type Engine, seconds } from './engine.ts';
+import { listed, type Statement, sql } from '../storage/port.ts';
+import { type Engine, type ProviderAt, seconds } from './engine.ts';
+import { awaitsResuming } from './restored.ts';
 import { lookAgain } from './retention.ts';
 
 export interface Stuck {
@@ -9,31 +10,49 @@ export interface Stuck {
   readonly seq: number;
   /** Number of unacknowledged deliveries, including that one. */
   readonly waiting: number;
+  /** A restore has given it a new id, and it has not been resumed. */
+  readonly isRestored: boolean;
 }
 
+/** Assignment for an agent that becomes ready. If it was stuck because it was sent nothing, that mark no longer holds. */
+export const unstuckIfUnsent: Statement = sql`stuck_seq = (SELECT d.seq FROM deliveries d
+  WHERE (d.workspace_id, d.agent_id, d.seq) = (agents.workspace_id, agents.id, agents.stuck_seq) AND d.status <> 'queued')`;
+
 /**
- * Marks those of the ready agents whose next delivery has been unacknowledged for `stuckMs`, and returns the ones that
- * are new. The time starts when it was sent, the agent became ready or its cursor moved, whichever was last.
+ * Marks the agents of a connected provider whose next delivery has been unacknowledged for `stuckMs`, whether it was sent
+ * or not, and returns the ones that are new. The time starts when the delivery was posted or sent, the provider connected,
+ * the agent was bound or became ready, or its cursor moved, whichever was last.
  * As in `hasElapsed`, a start that lies as far in the future counts too, because the clock was set back.
+ * @param connectedAt in milliseconds
  */
-export async function markStuck(engine: Engine, agents: readonly string[]): Promise<readonly Stuck[]> {
+export async function markStuck(engine: Engine, at: ProviderAt, connectedAt: number): Promise<readonly Stuck[]> {
+  // This is read first, so that an idle node writes nothing.
+  const behind = await engine.storage.query(
+    sql`SELECT id FROM agents WHERE +workspace_id = ${at.workspace} AND location_node_id = ${at.node}
+      AND provider_name = ${at.provider} AND released_at IS NULL AND delivery_seq > delivery_ack_seq
+      AND stuck_seq IS NOT delivery_ack_seq + 1`,
+  );
+  if (behind.length === 0) return [];
   const stuckSeconds = Math.floor(engine.limits.stuckMs / 1000);
   const [rows = []] = await engine.storage.batch([
-    sql`UPDATE agents SET stuck_seq = next.seq, stuck_since = min(now, max(sent, ready, moved)) FROM (
-        SELECT a.id, d.seq, ${seconds(engine)} AS now, d.delivered_at AS sent, coalesce(a.last_seen_at, 0) AS ready,
+    sql`UPDATE agents SET stuck_seq = next.seq, stuck_since = min(now, max(sent, connected, ready, moved)) FROM (
+        SELECT a.id, d.seq, ${seconds(engine)} AS now, coalesce(d.delivered_at, d.created_at) AS sent,
+          ${Math.floor(connectedAt / 1000)} AS connected, coalesce(a.last_seen_at, 0) AS ready,
           coalesce(p.acked_at, p.dead_lettered_at, 0) AS moved
-        FROM json_each(${listed(agents)}) j CROSS JOIN agents a ON a.id = j.value
+        FROM json_each(${listed(behind.map(({ id }) => id))}) j CROSS JOIN agents a ON a.id = j.value
           CROSS JOIN deliveries d ON (d.workspace_id, d.agent_id, d.seq) = (a.workspace_id, a.id, a.delivery_ack_seq + 1)
           LEFT JOIN deliveries p ON (p.workspace_id, p.agent_id, p.seq) = (a.workspace_id, a.id, a.delivery_ack_seq)
-        WHERE d.status = 'delivered' AND a.stuck_seq IS NOT d.seq) next
-      WHERE agents.id = next.id AND min(abs(now - sent), abs(now - ready), abs(now - moved)) > ${stuckSeconds}
-      RETURNING id, name, stuck_seq, delivery_seq - delivery_ack_seq AS waiting`,
+        WHERE d.status IN ('queued', 'delivered') AND a.stuck_seq IS NOT d.seq) next
+      WHERE agents.id = next.id
+        AND min(abs(now - sent), abs(now - connected), abs(now - ready), abs(now - moved)) > ${stuckSeconds}
+      RETURNING id, name, stuck_seq, delivery_seq - delivery_ack_seq AS waiting, ${awaitsResuming} AS restored`,
   ]);
   return rows.map((row) => ({
     agent: String(row.name),
     agentId: String(row.id),
     seq: Number(row.stuck_seq),
     waiting: Number(row.waiting),
+    isRestored: row.restored === 1,
   }));
 }
 

@@ -4,13 +4,22 @@ import { z } from 'zod';
 import { shallow } from '../../domain/provider/json.ts';
 import { name } from '../../domain/provider/names.ts';
 import { dialectOfRelease, releasesTwice } from '../dialect/dialect.ts';
-import { viewsOf } from '../dialect/views.ts';
-import { type Agent, changeAgent, createAgent, findAgent, releaseAgent, rotateToken } from '../engine/directory.ts';
+import { type Views, viewsOf } from '../dialect/views.ts';
+import {
+  type Agent,
+  changeAgent,
+  createAgent,
+  findAgent,
+  listAgents,
+  releaseAgent,
+  rotateToken,
+} from '../engine/directory.ts';
 import { dispatchInvocation } from '../engine/messages.ts';
 import { recordUndeliverable, skipDeliveries } from '../engine/stuck.ts';
 import { bodyOf, ok, Refused } from './answers.ts';
 import { callerByHeader, workspaceCaller } from './callers.ts';
 import type { Exchange } from './exchange.ts';
+import { listQuery, okPage, queryOf } from './pages.ts';
 
 const METADATA_BYTES = 16 * 1024;
 const small = <T extends z.ZodType>(schema: T): T =>
@@ -67,6 +76,8 @@ function present(agent: Agent | undefined): Agent {
   return agent;
 }
 
+const shown = async (views: Views, agent: Agent, workspace: string) => (await views.agents([agent], workspace))[0];
+
 export async function postAgents({ engine, views, request }: Exchange): Promise<Response> {
   const workspace = await workspaceCaller(engine, request);
   const body = await bodyOf(request, creation);
@@ -80,20 +91,26 @@ export async function postAgents({ engine, views, request }: Exchange): Promise<
   });
   if (made.outcome === 'taken') throw new Refused(409, 'agent_already_exists', 'the name is taken');
   const agent = present(await findAgent(engine, { workspace, name: body.name }));
-  return ok({ ...(await views.agent(agent, workspace)), token: made.token }, 201);
+  return ok({ ...(await shown(views, agent, workspace)), token: made.token }, 201);
 }
 
 export async function getAgent({ engine, views, request, name: agent }: Exchange): Promise<Response> {
   const { workspace } = await callerByHeader(engine, request);
   const found = await findAgent(engine, { workspace, name: agent });
-  return ok(await views.agent(present(found), workspace));
+  return ok(await shown(views, present(found), workspace));
+}
+
+export async function getAgents({ engine, views, request }: Exchange): Promise<Response> {
+  const workspace = await workspaceCaller(engine, request);
+  const { items, next } = await listAgents(engine, { workspace, ...queryOf(request, listQuery) });
+  return okPage(await views.agents(items, workspace), next);
 }
 
 export async function getSelf({ engine, views, request }: Exchange): Promise<Response> {
   const caller = await callerByHeader(engine, request);
   if (caller.kind !== 'agent') throw new Refused(403, 'forbidden', 'this takes the token of an agent');
   const found = await findAgent(engine, caller);
-  return ok(await views.agent(present(found), caller.workspace));
+  return ok(await shown(views, present(found), caller.workspace));
 }
 
 export async function patchAgent({ engine, views, request, name: agent }: Exchange): Promise<Response> {
@@ -102,7 +119,7 @@ export async function patchAgent({ engine, views, request, name: agent }: Exchan
     throw new Refused(403, 'forbidden', 'an agent changes itself only');
   const body = await bodyOf(request, change);
   const found = await changeAgent(engine, { ...body, workspace: caller.workspace, name: agent });
-  return ok(await views.agent(present(found), caller.workspace));
+  return ok(await shown(views, present(found), caller.workspace));
 }
 
 /** Gives an agent a new token, if it is the one that the caller expects under that name. */

@@ -2,7 +2,7 @@
 import type { z } from 'zod';
 import { strictJson } from '../../domain/provider/json.ts';
 
-const json = (body: object, status: number): Response =>
+export const json = (body: object, status: number): Response =>
   new Response(strictJson(body), { status, headers: { 'content-type': 'application/json' } });
 
 export const ok = (data: unknown, status = 200): Response => json({ ok: true, data }, status);
@@ -49,9 +49,14 @@ export async function bodyOf<T>(request: Request, schema: z.ZodType<T>): Promise
   } catch {
     throw new Refused(400, 'invalid_request', 'the body is not JSON');
   }
+  return checked(schema, value, 'body');
+}
+
+/** @throws Refused 400 naming what is invalid */
+export function checked<T>(schema: z.ZodType<T>, value: unknown, whole: string): T {
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0];
-  const where = issue === undefined || issue.path.length === 0 ? 'body' : issue.path.join('.').slice(0, 100);
+  const where = issue === undefined || issue.path.length === 0 ? whole : issue.path.join('.').slice(0, 100);
   throw new Refused(400, 'invalid_request', `${where}: ${issue?.message.slice(0, 200) ?? 'is not valid'}`);
 }

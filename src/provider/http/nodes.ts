@@ -2,10 +2,11 @@
 import { z } from 'zod';
 import { DEFAULT_PROVIDER, isName, name } from '../../domain/provider/names.ts';
 import { findWorkspace } from '../engine/directory.ts';
-import { bindAgent, createNode, removeNode, rotateNodeToken } from '../engine/nodes.ts';
+import { bindAgent, createNode, listNodes, removeNode, rotateNodeToken } from '../engine/nodes.ts';
 import { bodyOf, ok, Refused } from './answers.ts';
 import { callerByHeader, workspaceCaller } from './callers.ts';
 import type { Exchange } from './exchange.ts';
+import { listQuery, okPage, queryOf } from './pages.ts';
 
 const nodeName = name.refine((text) => !text.includes('/'), 'must not contain /');
 const creation = z.strictObject({
@@ -37,6 +38,14 @@ export async function postNodes({ engine, views, request }: Exchange): Promise<R
   if (made.outcome === 'refused') throw new Refused(409, made.code, messages[made.code]);
   const { node_id: id, ...rest } = body;
   return ok(await views.node({ id, ...rest, token: made.token }), 201);
+}
+
+const nodesQuery = listQuery.extend({ capability: name.optional() });
+
+export async function getNodes({ engine, views, request }: Exchange): Promise<Response> {
+  const workspace = await workspaceCaller(engine, request);
+  const { items, next } = await listNodes(engine, { workspace, ...queryOf(request, nodesQuery) });
+  return okPage(items.map(views.listedNode), next);
 }
 
 /** Ends a node's token, and the sockets that were opened with it. If that fails halfway, it can be repeated. */

@@ -8,6 +8,7 @@ import { dialectOfRequest } from '../dialect/dialect.ts';
 import { viewsOf } from '../dialect/views.ts';
 import {
   getAgent,
+  getAgents,
   getSelf,
   patchAgent,
   postAgents,
@@ -22,11 +23,12 @@ import { getChannels, getMembers, postChannels, postJoin, postLeave, postMute } 
 import type { Api, Exchange } from './exchange.ts';
 import type { Health } from './health.ts';
 import { postDirect, postMessages } from './messages.ts';
-import { deleteNode, getWorkspace, postNodeAgents, postNodes, postNodeToken } from './nodes.ts';
+import { deleteNode, getNodes, getWorkspace, postNodeAgents, postNodes, postNodeToken } from './nodes.ts';
 
 type Handler = (exchange: Exchange) => Promise<Response>;
 
 const table: readonly (readonly [method: string, path: RegExp, handler: Handler])[] = [
+  ['GET', /^\/v1\/agents$/, getAgents],
   ['POST', /^\/v1\/agents$/, postAgents],
   ['POST', /^\/v1\/agents\/release$/, postRelease],
   ['GET', /^\/v1\/agents\/([^/]+)$/, getAgent],
@@ -36,6 +38,7 @@ const table: readonly (readonly [method: string, path: RegExp, handler: Handler]
   ['POST', /^\/v1\/agents\/([^/]+)\/skip$/, postSkip],
   ['POST', /^\/v1\/agents\/([^/]+)\/undeliverable$/, postUndeliverable],
   ['GET', /^\/v1\/agent$/, getSelf],
+  ['GET', /^\/v1\/nodes$/, getNodes],
   ['POST', /^\/v1\/nodes$/, postNodes],
   ['POST', /^\/v1\/nodes\/([^/]+)\/agents$/, postNodeAgents],
   ['POST', /^\/v1\/nodes\/([^/]+)\/rotate-token$/, postNodeToken],

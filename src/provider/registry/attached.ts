@@ -118,6 +118,11 @@ export class Attached {
     return this.#snapshot.matches('Reaped');
   }
 
+  /** When the socket was opened, in milliseconds. */
+  get openedAt(): number {
+    return this.#context.openedAt;
+  }
+
   get lastSeen(): number {
     return this.#lastSeen;
   }

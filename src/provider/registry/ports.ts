@@ -66,6 +66,8 @@ export type Look = (step: {
   /** Id of the connection, or name of the node. */
   readonly session: string;
   readonly id: string;
+  /** The agent's id, if the machine is an agent's. */
+  readonly agent?: string;
   readonly machine: string;
   readonly event: AnyEventObject;
   readonly after: AnyMachineSnapshot;

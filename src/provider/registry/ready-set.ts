@@ -86,6 +86,6 @@ export class ReadySet {
 
   #tell(agent: string, event: AgentEvent | { type: 'xstate.init' }, after: AgentSnapshot): void {
     const session = `${this.#connection}/${agent}`;
-    this.#look?.({ session, id: `agent.${session}`, machine: providerAgentMachine.id, event, after });
+    this.#look?.({ session, id: `agent.${session}`, agent, machine: providerAgentMachine.id, event, after });
   }
 }

@@ -11,7 +11,8 @@ import { hasElapsed } from '../../domain/provider/liveness.ts';
 import { type Standing, standingOf } from '../engine/deliveries.ts';
 import type { ProviderAt } from '../engine/engine.ts';
 import { hasPending } from '../engine/invocations.ts';
-import { markStuck } from '../engine/stuck.ts';
+import { RESUME_ADVICE } from '../engine/restored.ts';
+import { markStuck, type Stuck } from '../engine/stuck.ts';
 import type { Attached } from './attached.ts';
 import { closeOrphanedBindings, leave, settleOwed } from './departures.ts';
 import { sendInvocations } from './invoking.ts';
@@ -78,6 +79,8 @@ async function retry(node: NodeState): Promise<void> {
     const agents = attached.ready.agents();
     if (agents.length > 0) await review(node, attached, at, agents);
     await readyUndeclared(node, attached, at, new Set(agents));
+    for (const stuck of await node.bounded(markStuck(node.engine, at, attached.openedAt)))
+      node.journal.tell('cursor.stuck', { ...node.names(attached), ...stuck, advice: adviceFor(stuck, attached) });
     if (attached.takesOver || (await node.bounded(hasPending(node.engine, at)))) await sendInvocations(node, attached);
   }
 }
@@ -93,11 +96,13 @@ async function review(node: NodeState, attached: Attached, at: ProviderAt, agent
     else attached.window.acknowledged(agent, standing.cursor);
     if (standing?.firstQueued !== undefined) attached.ready.step(agent, { type: 'rows.queued' });
   }
-  const waiting = agents.filter((agent) => standings.get(agent)?.isWaiting);
-  if (waiting.length === 0) return;
-  for (const stuck of await node.bounded(markStuck(node.engine, waiting)))
-    node.journal.tell('cursor.stuck', { ...node.names(attached), ...stuck });
-  if (!attached.window.isKept) await keepWindow(node, attached, standings);
+  const isWaiting = agents.some((agent) => standings.get(agent)?.isWaiting);
+  if (isWaiting && !attached.window.isKept) await keepWindow(node, attached, standings);
+}
+
+function adviceFor({ agentId, isRestored }: Stuck, attached: Attached): string {
+  if (attached.ready.of(agentId).hasTag('ready')) return 'check the agent, or skip the delivery';
+  return isRestored ? RESUME_ADVICE : 'its provider has not listed the agent, so it is sent nothing';
 }
 
 /** Keeps the window if all its rows are marked as delivered, so that later sweeps begin above them. */

@@ -4,9 +4,11 @@ import { parseLimits } from '../../domain/provider/limits.ts';
 import type { Journal } from '../../services/ports.ts';
 import { type Engine, randomId } from '../engine/engine.ts';
 import { addWorkspace } from '../engine/keys.ts';
+import { countUnresumed, RESUME_ADVICE } from '../engine/restored.ts';
 import { applyRetention } from '../engine/retention.ts';
 import type { Look } from '../registry/ports.ts';
 import { openSqlite, sqliteStorage } from '../storage/sqlite.ts';
+import { withAgentNames } from './agent-names.ts';
 import { sqliteObjectStore } from './object-store.ts';
 import { Registries } from './registries.ts';
 import { listen } from './server.ts';
@@ -39,11 +41,13 @@ export async function serveHosted(options: ServeOptions): Promise<HostedServer> 
   const limits = parseLimits(options.env);
   const database = openSqlite(options.db);
   const engine: Engine = { storage: sqliteStorage(database), limits, now: () => Date.now(), newId: randomId };
+  const count = await countUnresumed(engine);
+  if (count > 0) options.journal.tell('hosted.restored', { count, advice: RESUME_ADVICE });
   const registries = new Registries({
     engine,
     store: sqliteObjectStore(database),
     journal: options.journal,
-    look: options.look,
+    look: options.look && withAgentNames(options.look, database),
   });
   const listening = await listen(engine, registries, {
     host: options.host ?? '127.0.0.1',

@@ -9,29 +9,50 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { assertParameters, type Row, type Statement, type Storage, storageError } from './port.ts';
 
 const MIGRATIONS = join(import.meta.dirname, '..', 'migrations');
+/** What a restored database needs before it is served. */
+export const AFTER_RESTORE: string = join(import.meta.dirname, 'after-restore.sql');
 const KEPT_STATEMENTS = 500;
 
 /** How long a statement waits for the lock of another process. */
 export const LOCK_WAIT_MS = 5_000;
 
-/** Opens a database file, or `:memory:`, and applies the missing migrations. */
+/**
+ * Opens a database file, or `:memory:`, and applies the missing migrations. A backup becomes a restored database.
+ * @throws Plane3Error `storage.open` if the file cannot be opened or created, or is not a database; `storage.migration`
+ */
 export function openSqlite(file: string, folder: string = MIGRATIONS): DatabaseSync {
-  const database = opened(file);
+  const database = opened(file, folder);
   migrate(database, folder);
   return database;
 }
 
-/** @throws Plane3Error `storage.open` if the file cannot be opened or created, or is not a database. */
-function opened(file: string): DatabaseSync {
+function opened(file: string, folder: string): DatabaseSync {
   try {
     // It holds every message. SQLite gives the files beside it the same mode.
     if (file !== ':memory:' && !existsSync(file)) appendFileSync(file, '', { mode: 0o600 });
     const database = new DatabaseSync(file, { enableForeignKeyConstraints: true, timeout: LOCK_WAIT_MS });
-    database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;');
+    database.exec('PRAGMA synchronous = FULL');
+    if (isBackup(database)) restore(database, folder);
+    // This comes last, so that a backup is still known as one after a crash.
+    database.exec('PRAGMA journal_mode = WAL');
     return database;
   } catch (error) {
-    throw new Plane3Error('storage.open', { file, reason: messageOf(error) });
+    throw error instanceof Plane3Error ? error : new Plane3Error('storage.open', { file, reason: messageOf(error) });
   }
+}
+
+/** Only a backup has tables but no write-ahead log. The mode is in the file's header, so a copy of the file keeps it. */
+function isBackup(database: DatabaseSync): boolean {
+  const query = "SELECT 1 FROM sqlite_schema, pragma_journal_mode WHERE name = 'agents' AND journal_mode = 'delete'";
+  return database.prepare(query).get() !== undefined;
+}
+
+function restore(database: DatabaseSync, folder: string): void {
+  migrate(database, folder);
+  inTransaction(database, () => {
+    // Another process may have restored it meanwhile, and be serving it.
+    if (isBackup(database)) database.exec(readFileSync(AFTER_RESTORE, 'utf8'));
+  });
 }
 
 /**

@@ -1,11 +1,12 @@
 import { join, resolve } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { WRANGLER_ENV } from '../../provider/support/wrangler.ts';
 import { HostedPlane } from '../../support/provider/hosted-plane.ts';
 import { Runbook } from '../../support/runbook.ts';
 import { Workstation } from '../../support/workstation.ts';
 
 it('D1 cannot import its export of a long message, but the manual’s commands serve it, with the key that replaced the first', async () => {
-  const ws = new Workstation({ CI: 'true', WRANGLER_SEND_METRICS: 'false', CLOUDFLARE_CF_FETCH_ENABLED: 'false' });
+  const ws = new Workstation({ ...WRANGLER_ENV, CI: 'true' });
   onTestFinished(() => ws.dispose());
   const d1 = `${resolve('node_modules/.bin/wrangler')} d1`;
   const made = await ws.shell(`export WRANGLER_LOG_PATH=${join(ws.folder, 'logs')}
@@ -18,7 +19,7 @@ it('D1 cannot import its export of a long message, but the manual’s commands s
     ${d1} execute DB --local --persist-to other --file backup.sql >&2`);
   expect(made.stderr).toContain('SQLITE_TOOBIG');
 
-  await new Runbook('runbooks/provider-rollout.md').run('Backup of D1', ws);
+  await new Runbook('runbooks/provider-rollout.md').run('An export with a long message', ws);
   const plane = new HostedPlane(ws);
   plane.key = made.json().key;
   await plane.serve();

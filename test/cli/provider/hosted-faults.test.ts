@@ -180,7 +180,7 @@ it('a member gets each message once through a restored database, a removed node,
   await page.run('Backup', ws);
   await arrives('after the backup');
   await kill(plane.server);
-  await page.run('Backup', ws);
+  await page.run('Restore', ws);
   await plane.serve();
   await arrives('after the restore');
 

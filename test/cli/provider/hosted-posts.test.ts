@@ -212,7 +212,7 @@ it('the manual’s commands back up a database that is served, and restore it wi
   await send('after the backup');
   server.kill('SIGKILL');
   await server.ended;
-  await manual.run('Backup', ws);
+  await manual.run('Restore', ws);
   await serve();
   expect(messages()).toEqual(before);
   expect((await send('again')).data.recipients).toMatchObject([{ seq: 21 }]);

@@ -569,7 +569,7 @@ describe('cotal hosted', () => {
         expect((await fetch(`${url}/health`)).status).toBe(200);
   });
 
-  it('cotal hosted serve --inspect shows each socket’s state machine, and a failed start opens no inspector', async () => {
+  it('cotal hosted serve --inspect shows each socket’s machine and each agent’s name, and a failed start opens no inspector', async () => {
     const running = cotal.start('hosted', 'serve', '--db', db(), '--port', '0', '--inspect', '--json');
     const url = String((await answered(running)).url);
     const { key } = (await cotal.run('hosted', 'workspace', 'add', 'seen', '--db', db(), '--json')).last<{
@@ -599,6 +599,7 @@ describe('cotal hosted', () => {
       );
     await sees(/"machine":"provider-socket"/);
     await sees(/"states":\["Bound\./);
+    await sees(/"id":"agent\.Zoe"/);
     await link.dispose();
     await sees(/"states":\["Closed"\]/);
     viewer.close();

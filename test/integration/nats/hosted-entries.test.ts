@@ -8,6 +8,7 @@ import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.
 import { countsOf, readOwed } from '../../../src/services/nats/streams/entries.ts';
 import { HostedEntries } from '../../../src/services/nats/streams/hosted-entries.ts';
 import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts';
+import { TcpProxy } from '../../../src/torture/proxy.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
 import { memberNamed } from '../../support/period.ts';
 import { until } from '../../support/until.ts';
@@ -35,8 +36,8 @@ function entriesAt(url: string, timeoutMs: number) {
 const member = memberNamed('ann');
 const grant = { kind: 'grant', name: 'ann', allow: ['>'], issued: ['>'], revision: 1 };
 const witness = { agentId: 'a.*', id: 'w1' };
-const postOf = (msgId: string) => {
-  const arrived = { msgId, payload: { type: 'message', data: { text: 'x' } } };
+const postOf = (msgId: string, text = 'x') => {
+  const arrived = { msgId, payload: { type: 'message', data: { text } } };
   return { msgId, seq: 1, ...bridgedPost({ arrived, space: 'main', node: 'n1', at: 1 }) };
 };
 
@@ -59,6 +60,24 @@ it('a link stores no post of a repeated batch twice, finds its entries by id, an
   expect((await entries.store({ member, grant, posts: [renumbered], witness })).entrySeqs).toEqual([7]);
   const ofAnotherAgent = { ...postOf('c'), seq: 9 };
   expect((await entries.store({ member, grant, posts: [ofAnotherAgent], witness })).entrySeqs).toEqual([4]);
+});
+
+it('an idle link reads a large waiting entry only once, and still notices that it is gone', async () => {
+  await (await streams()).purge('INBOX_main');
+  const sockets = [];
+  const proxy = await TcpProxy.to(mesh.url, (socket) => sockets.push(socket));
+  const entries = entriesAt(proxy.url, 10_000);
+  onTestFinished(() => proxy.close());
+  const store = async (id: string) =>
+    (await entries.store({ member, grant, posts: [postOf(id, 'x'.repeat(200_000))], witness })).entrySeqs[0];
+  const oldest = await store('large');
+  const gone = async () => (await entries.gone({ member, entrySeqs: [oldest], depth: 1 })).entrySeqs;
+  for (let look = 0; look < 10; look++) expect(await gone()).toEqual([]);
+  expect(Math.floor(sockets[0].bytesWritten / 200_000)).toBe(1);
+  // The member has one entry again.
+  await (await streams()).deleteMessage('INBOX_main', oldest);
+  await store('next');
+  expect(await gone()).toEqual([oldest]);
 });
 
 it('a link finds and removes the witnesses of one agent, which count neither as pending nor as foreign', async () => {

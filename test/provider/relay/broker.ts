@@ -8,8 +8,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { Runbook } from '../../support/runbook.ts';
 import { requireTool } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';
+import type { Workstation } from '../../support/workstation.ts';
 import { requested } from '../support/requested.ts';
 
 const packages = { '12.4.1': 'relay-broker-current', '9.1.6': 'relay-broker-legacy' } as const;
@@ -91,6 +93,22 @@ export class RelayBroker {
     await this.call('POST', '/api/spawn', { name, cli, channels: ['general'], agent_token: token });
     await this.until(() => existsSync(join(this.#home, `${name}.seen`)), `the start of ${name}`);
     return readFileSync(join(this.#home, `${name}.token`), 'utf8');
+  }
+
+  /** Resumes a worker with the manual's commands, with an empty record. */
+  async resume(name: string, station: Workstation): Promise<void> {
+    rmSync(join(this.#home, `${name}.seen`), { force: true });
+    const values = {
+      API_KEY,
+      'Bearer KEY': `Bearer ${this.#of.key}`,
+      URL: this.#of.url,
+      'http://127.0.0.1:3888': this.#api,
+      '/ann/': `/${name}/`,
+      '"ann"': `"${name}"`,
+      claude: join(this.#home, 'recorder'),
+    };
+    await new Runbook('reference/provider-protocol.md', values).run("Resume a relay broker's agent", station);
+    await this.until(() => existsSync(join(this.#home, `${name}.seen`)), `the start of ${name}`);
   }
 
   /** What a worker was shown so far, each as `SENDER[ in #CHANNEL]: TEXT`. */

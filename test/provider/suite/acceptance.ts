@@ -56,6 +56,8 @@ export const lines = {
     expect(taken.guidedMs).toBeLessThan(REAP_MS);
     await disturb();
     await site.inventory(taken.peer, [{ id: ann, name: 'Ann' }]);
+    // A post that the replay finds is reported as queued. The answer to this frame comes after the empty replay.
+    await lastWord(taken.peer);
     expect(await site.post('hello')).toMatchObject([{ agent: 'Ann', state: 'delivered' }]);
     await taken.peer.delivered('Ann', [1]);
     expect(old.deliveries).toEqual([]);

@@ -11,9 +11,10 @@ import { parkable } from './bounds.ts';
 import { doorsOf } from './doors.ts';
 import type { Stage } from './stage.ts';
 import { workerConfig } from './workerd-stage.ts';
+import { WRANGLER_ENV } from './wrangler.ts';
 
 const wrangler = resolve('node_modules/.bin/wrangler');
-const env = { ...process.env, CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false', CI: 'true' };
+const env = { ...process.env, ...WRANGLER_ENV, CI: 'true' };
 
 export async function openKillable(): Promise<Stage> {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-killable-'));

@@ -3,9 +3,7 @@ import { createTestHarness } from 'wrangler';
 import { divided } from './bounds.ts';
 import { type Doors, doorsOf } from './doors.ts';
 import type { At, Stage, StageOptions } from './stage.ts';
-
-process.env.CLOUDFLARE_CF_FETCH_ENABLED = 'false';
-process.env.WRANGLER_SEND_METRICS = 'false';
+import { WRANGLER_ENV } from './wrangler.ts';
 
 /** The worker's configuration as wrangler takes it; the paths are relative to the root of the repository. */
 export const workerConfig = (vars: Readonly<Record<string, string>>, migrations = 'src/provider/migrations') => ({
@@ -35,6 +33,8 @@ export async function openWorkerd(
   { bounds = divided }: Pick<StageOptions, 'bounds'> = {},
   migrations?: string,
 ): Promise<WorkerdStage> {
+  // The harness takes these only from the environment. Nothing but wrangler reads them.
+  Object.assign(process.env, WRANGLER_ENV);
   const server = createTestHarness({
     root: process.cwd(),
     workers: [{ config: workerConfig(bounds, migrations) }],

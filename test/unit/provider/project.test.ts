@@ -11,6 +11,6 @@ it.each(['wrangler.toml', 'wrangler.json'])('an update of a project keeps its %s
   renameSync(join(folder, 'wrangler.jsonc'), join(folder, name));
   writeFileSync(join(folder, name), 'mine');
   expect(await writeProject(folder)).toEqual({ updated: true });
-  expect(readdirSync(folder).sort()).toEqual(['migrations', 'worker.js', name]);
+  expect(readdirSync(folder).sort()).toEqual(['after-restore.sql', 'migrations', 'worker.js', name]);
   expect(readFileSync(join(folder, name), 'utf8')).toBe('mine');
 });

@@ -248,12 +248,12 @@ describe('the sweep', () => {
     expect([peer.seqs('Ann'), node.log('sweep.failed')]).toMatchObject([[1], [{ reason: 'the database is away' }]]);
   });
 
-  it('costs one query for a provider without agents, and one more for idle agents', async () => {
+  it('costs two queries for a provider without agents, and one more for idle agents', async () => {
     const node = new SimulatedNode(PATIENT);
     const peer = await node.bound();
-    expect(await callsDuring(node, () => node.pass(30_000))).toHaveLength(1);
-    for (const name of ['Ann', 'Bob']) await peer.ask({ type: 'agent.register', name });
     expect(await callsDuring(node, () => node.pass(30_000))).toHaveLength(2);
+    for (const name of ['Ann', 'Bob']) await peer.ask({ type: 'agent.register', name });
+    expect(await callsDuring(node, () => node.pass(30_000))).toHaveLength(3);
   });
 
   it('marks the last page of a replay as delivered within 5 s if no acknowledgement comes', async () => {
@@ -308,6 +308,21 @@ describe('the sweep', () => {
     await node.post('Ann');
     await node.pass(150_000);
     expect(node.log('cursor.stuck')).toMatchObject([{ provider: 'broker', agent: 'Ann', seq: 1 }]);
+  });
+
+  it('reports an agent that its provider does not list, from a minute after the connection, but none of an offline provider', async () => {
+    const { node, peer } = await withAnn(PATIENT);
+    await peer.ask({ type: 'node.deregister' });
+    await node.post('Ann');
+    await node.pass(150_000);
+    await node.bound();
+    await node.pass(60_000);
+    expect(node.log('cursor.stuck')).toEqual([]);
+    await node.pass(120_000);
+    expect([node.statuses('Ann'), node.log('cursor.stuck')]).toMatchObject([
+      ['queued'],
+      [{ agent: 'Ann', seq: 1, advice: expect.stringContaining('has not listed the agent') }],
+    ]);
   });
 
   it('marks a message that was sent while its sender could not store that, and does not send it again', async () => {

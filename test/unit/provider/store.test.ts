@@ -216,7 +216,9 @@ it('the provider plane reports an agent as stuck, once, when it makes no progres
   database.exec(`UPDATE deliveries SET status = 'delivered', delivered_at = ${now / 1000}`);
   const stuckAfter = async (ms: number) => {
     now += ms;
-    return (await markStuck(engine, column('SELECT id FROM agents'))).map(({ seq, waiting }) => [seq, waiting]);
+    return (await markStuck(engine, { workspace: workspace.id, node: 'n1', provider: 'broker' }, 0)).map(
+      ({ seq, waiting }) => [seq, waiting],
+    );
   };
   expect([await stuckAfter(60_000), await stuckAfter(1_000), await stuckAfter(1_000)]).toEqual([[], [[1, 2]], []]);
   await call('/v1/agents/a0/skip', { seq: 1 });

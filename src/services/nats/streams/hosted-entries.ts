@@ -52,6 +52,11 @@ const hostedMessage = z.object({ id: z.string(), from: z.object({ id: z.string()
 export class HostedEntries implements HostedInbox {
   readonly #setting: HostedEntriesOptions;
   readonly #line: Redialled<Parts>;
+  /**
+   * How many entries each member had when `gone` last found nothing, so that it can skip its read while those counts stay the
+   * same. The inner key is the oldest entry that was asked about.
+   */
+  readonly #counts = new Map<string, Map<number, string>>();
 
   constructor(setting: HostedEntriesOptions) {
     const { space } = setting;
@@ -77,6 +82,8 @@ export class HostedEntries implements HostedInbox {
       const messages = [...entries, this.#messageOf(of.witness)];
       // The broker takes longer to set up a batch than to store two messages.
       const answer = await (entries.length === 1 ? storeSingly : storeTogether)(broker, messages);
+      // If one entry is stored and another is confirmed, the counts stay the same. So they prove nothing after a store.
+      this.#counts.delete(memberKey(of.member));
       return answer.kind === 'stored' ? { ...answer, entrySeqs: answer.entrySeqs.slice(0, -1) } : answer;
     });
   }
@@ -138,11 +145,17 @@ export class HostedEntries implements HostedInbox {
 
   /**
    * Asks for the member's next entry, so that one answer covers all that are gone before it. Only the leader can say
-   * that (docs/decisions/replicated-reads.md).
+   * that (docs/decisions/replicated-reads.md). The answer has the whole entry, so at depth 1 it is not asked for again
+   * while the member's counts of entries stay the same.
    */
   gone(of: { member: Member; entrySeqs: readonly number[]; depth: number }): Promise<GoneAnswer> {
     const filter = this.#filterOf(of.member);
     return this.#line.use(async ({ broker, inbox }): Promise<GoneAnswer> => {
+      const known = this.#counts.getOrInsert(memberKey(of.member), new Map());
+      const oldest = Math.min(...of.entrySeqs);
+      const counted = of.depth === 1 ? await inbox.subjects(filter) : undefined;
+      const counts = counted?.kind === 'read' ? JSON.stringify([...counted.subjects]) : undefined;
+      if (counts !== undefined && counts === known.get(oldest)) return { kind: 'read', entrySeqs: [] };
       const gone: number[] = [];
       let left = of.entrySeqs;
       for (let met = 0; met < of.depth && left.length > 0; met++) {
@@ -155,6 +168,7 @@ export class HostedEntries implements HostedInbox {
         gone.push(...absent.entrySeqs);
         left = left.filter((seq) => seq > there);
       }
+      if (counts !== undefined && gone.length === 0) known.set(oldest, counts);
       return { kind: 'read', entrySeqs: gone };
     });
   }
