@@ -14,7 +14,7 @@ export const WARN_AFTER_MS: number = 5 * 60_000;
 /** So many of the posts that may kill a worker are named. */
 const SUSPECTS_NAMED = 10;
 
-const START_READER = 'start a worker or reader for this agent';
+const START_READER = 'start a worker or reader';
 
 export type Evidence = DataOf<'owed'>['members'][number];
 
@@ -133,10 +133,12 @@ function* delays(evidence: Evidence): Generator<Finding> {
     yield { state: 'unconfirmed', text, command: peekOf(evidence) };
   } else if (directAgeMs >= WARN_AFTER_MS) {
     const waited = `a direct post has waited for ${ageText(directAgeMs)}`;
-    const text = listening ? `${listeningText(evidence)}; ${waited}` : `no reader; ${waited}; ${START_READER}`;
+    // Nothing says whether the agent is a person, whose questions a worker would take away.
+    const advice = `a person runs "cotal answer --as ${agentOf(evidence)}"; for a program, ${START_READER}`;
+    const text = `${listening ? listeningText(evidence) : 'no reader'}; ${waited}; ${advice}`;
     yield { state: 'unattended', text, command: `cotal job --to ${agentOf(evidence)}` };
   } else if (evidence.abandoned && evidence.readers === 0 && !listening && oldestAgeMs >= WARN_AFTER_MS) {
-    const text = `its last reader vanished during a run; ${pending} pending${oldestText(evidence)}; ${START_READER}`;
+    const text = `its last reader vanished during a run; ${pending} pending${oldestText(evidence)}; ${START_READER} for this agent`;
     yield { state: 'unattended', text, command: `cotal pending ${agentOf(evidence)}` };
   }
 }

@@ -2,19 +2,23 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
 import { openManager } from '../../src/embedding/open-manager.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const ARTIFACTS = fileURLToPath(new URL('../../test-artifacts', import.meta.url));
 const WAIT_MS = 60_000;
 const ws = new Workstation({}, { manager: true });
 const errors: string[] = [];
 let browser: Browser;
+let context: BrowserContext;
 let page: Page;
 let daemon: string;
 let manager: string;
@@ -36,7 +40,7 @@ const picture = (name: string) => page.screenshot({ path: join(ARTIFACTS, `opera
 const litStates = () => page.locator('#chart .node.lit > title').allTextContents();
 
 async function open(url: string) {
-  page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+  page = await context.newPage();
   page.setDefaultTimeout(WAIT_MS);
   page.on('pageerror', ({ message }) => errors.push(message));
   await page.goto(url);
@@ -45,13 +49,14 @@ async function open(url: string) {
 
 beforeAll(async () => {
   browser = await openChromium();
+  // All pages are tabs of one window, which an empty tab keeps open: a window costs four times as much as a tab.
+  context = await browser.newContext({ viewport: { width: 1440, height: 900 } });
+  await context.newPage();
   const up = await cotal('up --detach --port 0 --durability relaxed --max-store 2M --inspect --json');
-  await Promise.all([
-    cotal('agent add alice --post team.>'),
-    cotal('agent add bob --read team.> --join team.pay'),
-    cotal('agent add callum --read team.> --join team.ops'),
-  ]);
-  [daemon, manager] = await Promise.all(['delivery', 'manager'].map(addressOf));
+  await cotal('agent add alice --post team.>');
+  await cotal('agent add bob --read team.> --join team.pay');
+  await cotal('agent add callum --read team.> --join team.ops');
+  [daemon, manager] = [await addressOf('delivery'), await addressOf('manager')];
   const { url } = up.json().broker;
   await cotal(`agent export alice --out ${join(ws.folder, 'alice.creds')}`);
   const alice = await connectAgent({ url, creds: readFileSync(join(ws.folder, 'alice.creds'), 'utf8') });

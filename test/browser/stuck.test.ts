@@ -44,7 +44,7 @@ const STUCK = [
   [
     '!',
     'frozen',
-    /^no reader; a direct post has waited for \d\d min; start a worker or reader for this agent$/,
+    /^no reader; a direct post has waited for \d\d min; a person runs "cotal answer --as frozen[^"]*"; for a program, start a worker or reader$/,
     'cotal job --to frozen',
   ],
   ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 queued$/, "cotal job '#1'"],
@@ -144,12 +144,23 @@ it(
     }
     const where = `--root ${ws.root} --space main`;
     expect(shown).toEqual(STUCK.map((row) => row.with(-1, `${row.at(-1)} ${where}`)));
+    expect(shown[3][2]).toContain(`"cotal answer --as frozen ${where}"`);
     const [, ...words] = shown[0].at(-1).split(' ');
     expect(await ws.run(words, { cwd: '/', env: { COTAL_ROOT: '' } })).toMatchObject({ code: 0 });
     expect(await (await fetch(`${url}members`)).text()).not.toContain('secret');
     expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 10, matching: 1 });
   },
   CHROMIUM_MS,
+);
+
+it.each(['doctor', 'pending', 'status'])(
+  'for an unattended direct post, %s advises a command that lists the questions from any folder',
+  async (command) => {
+    const { stdout } = await ws.run([command, '--root', ws.root]);
+    const [, advised] = /a person runs "cotal (.*?)"/.exec(stdout);
+    const listed = await ws.run(advised.split(' '), { cwd: '/', env: { COTAL_ROOT: '' } });
+    expect([listed.code, listed.stdout]).toEqual([0, expect.stringContaining('parent')]);
+  },
 );
 
 it('warnings fail no check of doctor, and a parked post still does', async () => {

@@ -17,9 +17,13 @@ it.each([
   [
     { readers: 0, directAgeMs: LONG },
     'warning',
-    'no reader; a direct post has waited for 5 min; start a worker or reader for this agent',
+    'no reader; a direct post has waited for 5 min; a person runs "cotal answer --as bob"; for a program, start a worker or reader',
   ],
-  [{ readers: 0, listening: true, directAgeMs: LONG }, 'warning', 'listening; a direct post has waited for 5 min'],
+  [
+    { readers: 0, listening: true, directAgeMs: LONG },
+    'warning',
+    'listening; a direct post has waited for 5 min; a person runs "cotal answer --as bob"; for a program, start a worker or reader',
+  ],
   [{ pending: 0, givenUp: 2 }, 'warning', '2 kept until its permissions can be found'],
   [{ ...running({ ms: LONG }), parked: 4 }, 'failing', '4 parked; running #7 for 5 min; 2 queued'],
   [{ pausedMs: 9_000, quietMs: LONG }, 'failing', 'its posts keep failing, so it pauses for 9 s more'],

@@ -39,7 +39,7 @@ export const define: Define = (command, frame) => {
       'durable: members get every post, also later; live: only while they are connected',
       oneOf('--class', ['durable', 'live']),
     )
-    .option('--description <text>', 'what the channel is for')
+    .option('--description <text>', 'what the channel is for; no secret, since every agent can read it')
     .action(
       frame.action<[channel: string, options: Options]>(async (call, channel, options) => {
         const { out } = call;

@@ -8,16 +8,19 @@ import { quoteOf } from '../../domain/client/quote.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { lastingAs } from '../../domain/errors/passing.ts';
 import { shortId } from '../../services/short-id.ts';
-import { inWorkspace, optionWords } from '../shared/command-text.ts';
+import { exactWord, inWorkspace, word } from '../shared/command-text.ts';
 import type { Call } from '../shared/frame.ts';
 import { ownAgent } from '../shared/own-agent.ts';
 import { withHistory } from './history-source.ts';
 
+/** The command with which the agent `as` answers the question `id` of the agent `to`. */
+export function answerCommand({ to, id, as }: Record<'to' | 'id' | 'as', string>, shared: Call['shared']): string {
+  return inWorkspace(`cotal post ANSWER --to ${word(to)} --reply-to ${exactWord(id) ?? 'ID'} --as ${word(as)}`, shared);
+}
+
 /** Undefined unless the job is waiting. */
 export function answerText({ to, waitsFor }: JobState & { to: string }, shared: Call['shared']): string | undefined {
-  if (waitsFor === undefined) return undefined;
-  const options = optionWords({ to: nameOf(to), 'reply-to': waitsFor.id, as: waitsFor.to });
-  return `to answer: ${inWorkspace(`cotal post ANSWER ${options.join(' ')}`, shared)}`;
+  return waitsFor && `to answer: ${answerCommand({ to: nameOf(to), id: waitsFor.id, as: waitsFor.to }, shared)}`;
 }
 
 /** The start of each job's answer. It is read as by `cotal history`, so a session or a run gets only what its agent may read. */

@@ -112,7 +112,7 @@ function stateText(job: TreeJob, answer?: string): string {
 }
 
 /** So many finished siblings are one line of the text. */
-const FOLDED_FROM = 5;
+const FOLDED_FROM = 20;
 /** Agents that such a line names. */
 const NAMED = 3;
 

@@ -11,6 +11,8 @@ import type { Output } from '../shared/output.ts';
 export interface Question {
   readonly seq: number;
   readonly msg: Message;
+  /** Its position among the agent's pending posts, if it was listed as one. */
+  readonly key?: number;
 }
 
 export interface OpenQuestions {
@@ -47,16 +49,29 @@ export async function openQuestions(agent: Agent): Promise<OpenQuestions> {
   return { questions: all.filter((_, at) => !answered[at]), unread };
 }
 
-/** Whether a listed question still awaits its answer. */
-export async function isStillOpen(agent: Agent, question: Question): Promise<boolean> {
-  const { msg, seq } = question;
-  if (await agent.hasReplied({ message: msg, seq })) return false;
-  if (linkOf(msg) !== undefined && readChildId(msg.id) !== undefined) {
-    const { state } = await agent.questionState(nameOf(msg.from.id), msg.id);
-    if (state === 'confirmed' || state === 'answered') return state === 'confirmed';
-  }
-  const { items } = await agent.pendingThread(msg.channel, msg.id);
-  return items.some((post) => post.seq === seq) && !(await agent.isOrphan(question));
+/**
+ * Says what has become of a listed question:
+ *
+ * - `open`: it awaits its answer.
+ * - `running`: it is a child job that awaits its answer, and a reader may have fetched it. That reader confirms it.
+ * - `ended`: it was answered or withdrawn.
+ * - `not-pending`: it is a plain question that was read or cancelled. The daemon does not know which.
+ */
+export async function standingOf(
+  agent: Agent,
+  question: Question,
+): Promise<'open' | 'running' | 'ended' | 'not-pending'> {
+  const { msg, seq, key = 1 } = question;
+  if (await agent.hasReplied({ message: msg, seq })) return 'ended';
+  const isPending = (await agent.pendingThread(msg.channel, msg.id)).items.some((post) => post.seq === seq);
+  if (linkOf(msg) === undefined || readChildId(msg.id) === undefined) return isPending ? 'open' : 'not-pending';
+  const { state, isRunning } = await agent.questionState(nameOf(msg.from.id), msg.id);
+  if (state === 'confirmed') return 'open';
+  if (state === 'answered' || !isPending || (await agent.isOrphan(question))) return 'ended';
+  if (!isRunning) return 'open';
+  // A restarted daemon has forgotten which posts were given back. It still lists those that no reader can have.
+  const free = await agent.addressed({ after: key - 1, limit: 1 });
+  return free.items.some((post) => post.seq === seq) ? 'open' : 'running';
 }
 
 /** Confirms a question by its sender and its id. The answer is stored by then, so a failure is only a warning. */

@@ -14,7 +14,8 @@ export function verdictCells(
   const mark = { failing: out.paint('red', '✗'), warning: out.paint('yellow', '!'), fine: ' ' }[level];
   return [
     mark,
-    text,
+    // Adds --root and --space to the advised command. `adviceInWorkspace` would also change a job's quoted progress note.
+    text.replace(/(?<=a person runs ")[^"]+/, (advised) => inWorkspace(advised, shared)),
     command === undefined || command === printedBy ? '' : out.paint('cyan', inWorkspace(command, shared)),
   ];
 }

@@ -7,7 +7,8 @@ import { readJson } from '../../domain/wire/message.ts';
 export const LONGEST_REQUEST = 4 * 1024 * 1024;
 const LONGEST_OUTLINE = 4_096;
 const [NEWLINE, QUOTE, BACKSLASH] = [0x0a, 0x22, 0x5c];
-const [OPENERS, CLOSERS] = [Buffer.from('{['), Buffer.from('}]')];
+const OPENERS = [...Buffer.from('{[')];
+const CLOSERS = [...Buffer.from('}]')];
 
 /** The top level of a JSON object, without keeping what is nested in it. The id may come before or after that. */
 class Outline {

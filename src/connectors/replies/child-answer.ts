@@ -19,7 +19,7 @@ type Reply = Partial<PostRequest & DirectRequest>;
 export interface ChildAnswer {
   /** The child job that the reply answers, if it was found. */
   readonly question?: Message | undefined;
-  /** Set if a reader works on that job, and so will confirm it. */
+  /** Set if a reader may have that job, and so will confirm it. */
   readonly isRunning?: boolean | undefined;
   readonly warnings: readonly string[];
 }
@@ -64,7 +64,8 @@ async function checkAnswer(agent: Agent, reply: Reply, id: string, asker?: strin
   const first = sent.find((post) => post.replyTo === id && isAnswer(post));
   const isSame = first && textOf(first) === (reply.text ?? '') && isDeepStrictEqual(dataOf(first), reply.data);
   const isFirst = first === undefined && state !== 'answered';
-  return isFirst || isSame ? { question, isRunning, warnings: [] } : refusal(from, question, first);
+  if (isFirst || isSame) return { question, isRunning, warnings: [] };
+  return (await isOwnChild(agent, from, id)) ? { warnings: [] } : refusal(from, question, first);
 }
 
 /** A worker would run an addition to an answer as a new job. Returns the refusal, if there is one. */
@@ -73,7 +74,13 @@ async function checkAddition(agent: Agent, reply: Reply, id: string, asker?: str
   const answer = (await sentTo(agent, asker, id)).findLast((post) => post.id === id && isAnswer(post));
   const child = answer?.replyTo ?? '';
   if (readChildId(child) === undefined || isOwnRun(agent, child)) return undefined;
+  if (await isOwnChild(agent, asker, child)) return undefined;
   return refusal(asker, await findQuestion(agent, child, asker), answer);
+}
+
+/** Whether the agent has itself sent this child to `to`. Its replies to the child are then notes, and no answers. */
+async function isOwnChild(agent: Agent, to: string, id: string): Promise<boolean> {
+  return (await sentTo(agent, to, id)).some((post) => post.id === id && linkOf(post)) || agent.isJobOpen({ to, id });
 }
 
 /** The agent's own posts to the asker that have this id or reply to it. */

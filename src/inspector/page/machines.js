@@ -248,12 +248,12 @@ function goTo(seq) {
 const changesState = ({ from, now }) => from.join() !== now.states.join();
 
 /**
- * The steps that the arrows stop at: those that match the filter. Once an actor is chosen, they are only that actor's.
- * If the filter matches none of its steps, the arrows stop at each of them.
+ * The steps that the arrows stop at: those that match the filter. If a click, a tab or a link has selected an actor, they
+ * are only that actor's. If the filter matches none of its steps, the arrows stop at each of them.
  */
 function stops() {
-  if (shown.chosen === undefined || element.all.checked) return history.steps.filter(wantedStep);
-  const own = history.steps.filter(({ session }) => session === shown.chosen);
+  const own = history.steps.filter(({ session }) => isSelected(session));
+  if (own.length === 0 || element.all.checked) return history.steps.filter(wantedStep);
   return own.some(wantedStep) ? own.filter(wantedStep) : own.filter(({ ignored }) => !ignored);
 }
 

@@ -21,10 +21,11 @@ export function openOnClick(draw) {
 
 /** @param {MemberBacklog} row @param {string} place */
 function verdictRow({ member, verdict: { level, text, command } }, place) {
+  const placed = text.replace(/(?<=a person runs ")[^"]+/, (advised) => `${advised} ${place}`);
   const cell = make(
     'td',
     '',
-    make('span', `status ${TONES[level]}`, text),
+    make('span', `status ${TONES[level]}`, placed),
     command ? make('code', '', `${command} ${place}`) : '',
     Object.assign(make('a', '', 'its lane'), { href: `#lane.${member}` }),
   );

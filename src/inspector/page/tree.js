@@ -18,7 +18,13 @@ const FLEETING = ['lane', 'membership', 'provider-agent'];
 
 const OWN = 'Ports of inspector and metrics';
 /** What runs a root actor, by its machine. @type {Record<string, string>} */
-const RUNNERS = { system: 'Daemon', 'provider-link': 'Provider', client: 'Agents', door: OWN };
+const RUNNERS = {
+  system: 'Daemon',
+  'invoked-daemon': 'Daemon',
+  'provider-link': 'Provider',
+  client: 'Agents',
+  door: OWN,
+};
 /** What runs any other, by the process. A daemon's process has such roots only beside a manager. @type {Record<string, string>} */
 const PROCESSES = {
   delivery: 'Manager and daemon',

@@ -1,8 +1,10 @@
 /** A person sees the questions that await her, and answers each of them once, without typing an id. */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { globSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../../src/client/client.ts';
 import { COTAL } from '../../support/cli.ts';
@@ -60,24 +62,30 @@ async function trim(sender, { name }) {
   for (let n = 0; n < HISTORY; n++) await sender.post({ to: name, text: 'more', replyTo: 'nothing' });
 }
 
-/** Runs `cotal answer` in a pseudo-terminal. */
-function inTerminal({ name }) {
-  const env = { ...process.env, COTAL_HOME: ws.home, SHELL: '/bin/sh', TERM: 'xterm' };
-  const child = spawn('script', ['-qfec', `${COTAL} answer --as ${name}`, '/dev/null'], { cwd: ws.root, env });
+/** Runs a command, by default `cotal answer`, in a pseudo-terminal. */
+function inTerminal({ name }, command = `${COTAL} answer --as ${name}`) {
+  const env = { ...process.env, COTAL_HOME: ws.home, SHELL: '/bin/sh', TERM: 'xterm', HISTFILE: '/dev/null' };
+  const child = spawn('script', ['-qfec', command, '/dev/null'], { cwd: ws.root, env });
   onTestFinished(() => void child.kill('SIGKILL'));
-  let screen = '';
+  let [screen, seenTo] = ['', 0];
   child.stdout.on('data', (bytes) => {
     screen += bytes;
   });
   const closed = once(child, 'close');
+  /** Waits until one of the texts follows what was awaited last, and returns all that is new up to its end. */
+  const shows = async (...texts: string[]) => {
+    const [upToText] = await until(
+      () => new RegExp(`^.*?(${texts.map(RegExp.escape).join('|')})`, 's').exec(screen.slice(seenTo)),
+      () => screen,
+      90_000,
+    );
+    seenTo += upToText.length;
+    return stripVTControlCharacters(upToText);
+  };
   return {
     type: (keys: string) => child.stdin.write(keys),
-    asks: (text: string) =>
-      until(
-        () => screen.split(`: ${text}\r\n`)[1]?.includes('answer: '),
-        () => screen,
-        90_000,
-      ),
+    shows,
+    asks: async (text: string) => (await shows(`: ${text}\r\n`)) + (await shows('answer: ')),
     ended: async () => ({ code: (await closed)[0], screen }),
   };
 }
@@ -105,6 +113,15 @@ describe('the list', () => {
     const { code, stdout } = await ws.run(['answer', '--as', file], { cwd: ws.folder });
     expect([code, stdout.match(/[\w-]+$/gm)]).toEqual([0, ['read', 'unread', 'plain']]);
     expect(await listed(ann.name)).toEqual(['read', 'unread', 'plain']);
+  });
+
+  it('says that it only lists if an answer is piped in', async () => {
+    const { release, ann, ask } = await releases();
+    await ask('v1');
+    const piped = (flags: string) => ws.shell(`echo yes | ${COTAL} answer --as ${ann.name} ${flags}`);
+    expect(await piped('')).toMatchObject({ code: 0, stderr: expect.stringContaining('only lists') });
+    expect(await piped('--json')).toMatchObject({ code: 0, stderr: '' });
+    expect(await sentBy(ann, release)).toEqual([]);
   });
 
   it('has more questions than fit on a page', async () => {
@@ -181,17 +198,136 @@ describe('in a terminal', () => {
     expect((await ann.peek()).items.map(({ msg }) => textOf(msg))).toEqual(['v2', 'v4', 'v5']);
   });
 
-  it('what is typed ahead answers nothing', async () => {
+  it('what is typed ahead answers nothing, and a paste of several lines is asked again', async () => {
     const { release, ann, ask } = await releases();
-    await ask('v1', 'v2', 'v3');
+    await ask('v1', 'v2');
     const terminal = inTerminal(ann);
     terminal.type('early\rhalf');
-    for (const [text, typed] of Object.entries({ v1: 'one\rahead\rhalf', v2: '\rahead\r', v3: 'three\r' })) {
-      await terminal.asks(text);
-      terminal.type(typed);
+    await terminal.asks('v1');
+    // The terminal passes on 4 KiB at a time.
+    const long = `yes\r${'but only after the backup\r'.repeat(280)}`;
+    for (const paste of ['yes\rbut later\r', 'yes\n\né', '\ryes\r', '\x1b[200~yes\rbut later\x1b[201~', long]) {
+      terminal.type(paste);
+      expect(await terminal.asks('v1')).toContain('nothing was sent: an answer is one line');
     }
+    terminal.type('\x1b[200~one\r\n \t\r\x1b[201~');
+    await terminal.asks('v2');
+    terminal.type('two\r');
     expect(await terminal.ended()).toMatchObject({ code: 0 });
-    expect([await sentBy(ann, release), await listed(ann.name)]).toEqual([['one', 'three'], ['v2']]);
+    expect(await sentBy(ann, release)).toEqual(['one', 'two']);
+  });
+
+  it.each([
+    ['Ctrl-D just after a line sends it, and ends', 'yes\r\x04', 0, ['yes']],
+    ['Ctrl-C just after a line ends without sending it', 'yes\r\x03', 1, []],
+    ['Ctrl-D after a paste ends, and the shell gets none of it', `yes\r\x04${'no\r'.repeat(2_500)}`, 1, []],
+  ])('%s', async (_, keys, code, sent) => {
+    const { release, ann, ask } = await releases();
+    await ask('v1');
+    const terminal = inTerminal(ann, `${COTAL} answer --as ${ann.name}; echo "exit $?"; read line; echo "got $line."`);
+    await terminal.asks('v1');
+    await ask('later');
+    terminal.type(keys);
+    expect(await terminal.shows(`exit ${code}`)).not.toContain('later');
+    terminal.type('next\r');
+    await terminal.shows('got next.');
+    expect(await sentBy(ann, release)).toEqual(sent);
+  });
+
+  it.each([
+    ['the command', COTAL],
+    ['a wrapper of the command', `${process.execPath} ${COTAL}`],
+  ])('the prompt goes on after Ctrl-Z and fg of %s', async (_, cotal) => {
+    const { ann, ask, result } = await releases();
+    await ask('v1');
+    const terminal = inTerminal(ann, 'bash --norc -i');
+    terminal.type(`${cotal} answer --as ${ann.name}\r`);
+    await terminal.asks('v1');
+    terminal.type('ye\x1a');
+    await terminal.shows('Stopped');
+    terminal.type('fg\r');
+    await terminal.shows('answer: ye');
+    terminal.type('s\r');
+    await terminal.shows('sent to');
+    expect(await result('v1')).toBe('v1: yes');
+  });
+
+  it('goes on with a question that has come meanwhile, but not with one that she has passed on', async () => {
+    const { release, ann, ask } = await releases();
+    await ask('v1');
+    const terminal = inTerminal(ann);
+    await terminal.asks('v1');
+    await ask('v2');
+    await hasPending(ann, 2);
+    terminal.type('\r');
+    expect(await terminal.asks('v2')).toContain('1 new question');
+    terminal.type('yes\r');
+    expect(await terminal.ended()).toMatchObject({ code: 0 });
+    expect([await sentBy(ann, release), await listed(ann.name)]).toEqual([['yes'], ['v1']]);
+  });
+
+  it('asks again while the daemon is away, and prints nothing into her line', async () => {
+    const { ann, ask, result } = await releases();
+    await ask('v1', 'v2');
+    const terminal = inTerminal(ann);
+    await terminal.asks('v1');
+    await ws.run(['down', 'delivery']);
+    onTestFinished(async () => void (await ws.run(['up', '--detach'])));
+    terminal.type('yes\r');
+    expect(await terminal.asks('v1')).toMatch(/^yes\s+! nothing was sent: the delivery daemon does not answer/);
+    await ws.run(['up', '--detach']);
+    terminal.type('yes\r');
+    expect(await terminal.asks('v2')).toMatch(/^yes\s+✓/);
+    terminal.type('\x04');
+    expect([(await terminal.ended()).code, await result('v1')]).toEqual([0, 'v1: yes']);
+  });
+
+  it('a plain question that she has read elsewhere gets the command that still answers it', async () => {
+    const [ci, ann] = await team('ci', 'ann');
+    const asking = ci.ask({ to: ann.name, id: "it's $1", text: 'restart?' });
+    await hasPending(ann, 1);
+    const place = `--as ${ann.name} --root ${ws.root} --space main`;
+    const terminal = inTerminal(ann, `${COTAL} answer ${place}`);
+    await terminal.asks('restart?');
+    await confirmAll(ann);
+    terminal.type('yes\r');
+    const { code, screen } = await terminal.ended();
+    expect([code, await sentBy(ann, ci)]).toEqual([1, []]);
+    expect(screen).toContain('no longer pending, because it was read elsewhere or cancelled');
+    const [, command] = /^ +(cotal post .*)$/m.exec(stripVTControlCharacters(screen));
+    expect(command).toContain(place);
+    expect(await ws.shell(command.replace('ANSWER', 'yes'))).toMatchObject({ code: 0 });
+    expect(textOf(await asking)).toBe('yes');
+  });
+
+  it('her answer leaves a child to the reader that has fetched it meanwhile', async () => {
+    const { release, ann, ask } = await releases(thenBob);
+    await ask('v1');
+    const terminal = inTerminal(ann);
+    await terminal.asks('v1');
+    ann.serve(endless([]));
+    await until(() => ann.runs.length > 0, 'it does not run');
+    terminal.type('yes\r');
+    expect(await terminal.ended()).toMatchObject({ code: 0 });
+    expect([await sentBy(ann, release), (await ann.pendingCount()).pending]).toEqual([['yes'], 1]);
+  });
+
+  it('her answer confirms a child that a reader gave back before the daemon’s restart', async () => {
+    const { ci, ann, ask } = await releases(thenBob);
+    // These posts have no members, so the question's number runs ahead of its position among the pending posts.
+    for (let n = 0; n < 50; n++) await ci.post({ channel: 'team.empty', text: 'unread' });
+    await ask('v1');
+    const stop = ann.serve(endless([]));
+    await until(() => ann.runs.length > 0, 'it does not run');
+    await stop();
+    await ws.run(['down', 'delivery']);
+    await ws.run(['up', '--detach']);
+    await until(async () => (await listed(ann.name)).length > 0, 'it is not listed', 90_000);
+    const terminal = inTerminal(ann);
+    await terminal.asks('v1');
+    terminal.type('no\r');
+    expect(await terminal.ended()).toMatchObject({ code: 0 });
+    expect(await ann.pendingCount()).toMatchObject({ pending: 0 });
   });
 
   it('nothing is sent for a question that is cancelled or answered during its prompt', async () => {
@@ -214,7 +350,8 @@ describe('in a terminal', () => {
       terminal.type('yes\r');
     }
     const { code, screen } = await terminal.ended();
-    expect([code, screen.match(/nothing was sent: .* withdrawn/g).length]).toEqual([1, 4]);
+    const reasons = screen.match(/(?<=nothing was sent: .*)(withdrawn|no longer pending)/g);
+    expect([code, reasons]).toEqual([1, ['withdrawn', 'withdrawn', 'withdrawn', 'no longer pending']]);
     expect([await sentBy(ann, release), await sentBy(ann, ci)]).toEqual([['no'], []]);
   });
 });
@@ -289,6 +426,55 @@ describe('"post --reply-to" for a child job', () => {
     await until(async () => (await release.job({ to: ann.name, id })).state === 'running', 'it does not run');
     expect(await reply('yes', id)).toMatchObject({ code: 0, stderr: '' });
     expect(await ann.pendingCount()).toMatchObject({ pending: 1 });
+  });
+
+  it('leaves it to a handler that blocks its process, and so has not reported its run', async () => {
+    const { release, ann, ask } = await releases(thenBob);
+    await ask('v1');
+    const env = { ...process.env, COTAL_HOME: ws.home };
+    const answered = Promise.withResolvers();
+    ann.serve((job) => {
+      const words = ['post', '--to', release.name, 'yes', '--reply-to', job.message.id, '--as', ann.name];
+      answered.resolve(execFileSync(COTAL, words, { cwd: ws.root, env }));
+      return endless([])(job);
+    });
+    await answered.promise;
+    expect([await sentBy(ann, release), (await ann.pendingCount()).pending]).toEqual([['yes'], 1]);
+  });
+
+  it('confirms it if its reader has given it back, and MCP leaves it to a reader that has it', async () => {
+    const { release, ann, ask, question, reply } = await releases(thenBob);
+    await ask('v1');
+    const { id } = await question('v1');
+    const stop = ann.serve(endless([]));
+    await until(() => ann.runs.length > 0, 'it does not run');
+    const { call } = await application(ann.name, { confirm: 'explicit' });
+    expect(await call('post', { to: release.name, text: 'yes', reply_to: id })).toMatchObject({ confirmed: false });
+    await stop();
+    await until(async () => !(await ann.questionState(release.name, id)).isRunning, 'it is not given back');
+    expect(await ann.pendingCount()).toMatchObject({ pending: 1 });
+    expect(await reply('yes', id)).toMatchObject({ code: 0, stderr: '' });
+    expect(await ann.pendingCount()).toMatchObject({ pending: 0 });
+  });
+
+  it('passes any number of notes from its asker, as MCP does, also once it has left the history', async () => {
+    const { release, ann, ask, question, reply } = await releases(thenBob);
+    await ask('v1');
+    const { id } = await question('v1');
+    const { call } = await application(release.name);
+    const addTo = async (typed: string) => {
+      const sent = await as(release, 'post', '--to', ann.name, randomUUID(), '--reply-to', typed, '--json');
+      expect(sent.code, sent.stderr).toBe(0);
+      return call('post', { to: ann.name, text: randomUUID(), reply_to: typed });
+    };
+    await addTo((await addTo(id)).id);
+    expect(await sentBy(release, ann)).toHaveLength(5);
+    await trim(release, ann);
+    await until(async () => (await questionsOf(ann)).length === 0, 'the child stays in the history');
+    await addTo(id);
+
+    expect(await reply('yes', id)).toMatchObject({ code: 0 });
+    expect(await reply('no', id)).toMatchObject(refused('only the first answer'));
   });
 });
 
@@ -392,8 +578,10 @@ describe('after a restore', () => {
     await restore();
     await until(() => ci.pendingCount().catch(() => false), 'ci does not reconnect', 90_000);
     await ask('other');
-    terminal.type('yes\r');
-    expect(await terminal.ended()).toMatchObject({ code: 1, screen: expect.stringContaining('nothing was sent') });
+    // The command asks again for as long as it has not reconnected.
+    do terminal.type('yes\r');
+    while ((await terminal.shows('nothing was sent: the m', 'answer: ')).endsWith('answer: '));
+    expect(await terminal.ended()).toMatchObject({ code: 1, screen: expect.stringContaining('was restored') });
     expect([await sentBy(ann, release), await listed(ann.name)]).toEqual([[], ['kept', 'other']]);
   });
 });

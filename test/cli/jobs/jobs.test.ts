@@ -75,17 +75,25 @@ it.each([
   });
 });
 
-it('many finished siblings are one line of the text, and each a line of the JSON', async () => {
+it('twenty finished siblings are one line of the text, and each a line of the JSON', async () => {
   const [user, planner, expert, late] = await team('user', 'planner', 'expert', 'late');
   expert.serve(echo);
-  planner.serve(async (job) => {
-    await Promise.all(Array(6).fill(job).map(passTo(expert)));
+  const handler = async (job) => {
+    await Promise.all(
+      Array(Number(job.message.id.slice(4)))
+        .fill(job)
+        .map(passTo(expert)),
+    );
     return passTo(late)(job);
-  });
-  await user.post({ to: planner.name, id: 'wide', text: 'go' });
-  await hasPending(late, 1);
-  expect((await tree('wide')).text).toMatch(/^planner.*\n├─ expert\d+ \(6 jobs\): 6 answered\n└─ late.*: queued.*\n$/);
-  expect(records(await ws.run(['job', 'wide', '--json']))).toHaveLength(8);
+  };
+  planner.serve(handler, { concurrency: 2 });
+  for (const id of ['wide19', 'wide20']) await user.post({ to: planner.name, id, text: 'go' });
+  await hasPending(late, 2);
+  expect((await tree('wide19')).text.match(/answered "re go"/g)).toHaveLength(19);
+  expect((await tree('wide20')).text).toMatch(
+    /^planner.*\n├─ expert\d+ \(20 jobs\): 20 answered\n└─ late.*: queued.*\n$/,
+  );
+  expect(records(await ws.run(['job', 'wide20', '--json']))).toHaveLength(22);
 });
 
 it('the cancel of a request on a channel prints the purge that ends it and its child', async () => {

@@ -8,7 +8,10 @@ import { joinDurably } from '../../support/agents.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { applicationsOf } from '../../support/mcp.ts';
 import { offices } from '../../support/office.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 import { until } from '../../support/until.ts';
+
+reuseProcess();
 
 const SECRET = 'confidential note';
 const meshJournal = new TestJournal();

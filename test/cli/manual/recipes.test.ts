@@ -66,6 +66,7 @@ it('the approver is told of a question, and is asked again after a typo', async 
     for answer in yse no; do
       cotal work --as release --reply --until-empty -- sh release.sh
       until [ -s told ]; do sleep 0.1; done
+      cotal answer --as ann --json | jq -r '.parts[0].text'
       cotal post --to release $answer --reply-to "$(cotal answer --as ann --json | jq -r .id)" --as ann
       while cotal job release-2 --to release --as me | grep -q waiting; do sleep 0.1; done
     done
@@ -73,7 +74,19 @@ it('the approver is told of a question, and is asked again after a typo', async 
     cotal work --as release --reply -- sh release.sh &
     cotal ask --to release --id release-2 --as me
     head -n 1 told`;
-  expect(await run(script)).toBe('held back v2\nRun: cotal answer --as ann\n');
+  const question = 'v2; release it, yes or no?\n';
+  expect(await run(script)).toBe(
+    `${question}your last answer was unclear: ${question}held back v2\nRun: cotal answer --as ann\n`,
+  );
+});
+
+it('the release parks a post of another sender, and asks nobody', async () => {
+  const script = `
+    cotal post --to release 'no, stop v5' --as ann
+    cotal work --as release --reply --until-empty -- sh release.sh
+    cotal parked --as release --json | jq .exitCode
+    cotal answer --as ann`;
+  expect(await run(script)).toBe('65\nno question awaits your answer\n');
 });
 
 it('the pipeline keeps its open step when its worker stops, and cancels it when its job is cancelled', async () => {

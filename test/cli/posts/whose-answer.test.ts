@@ -202,6 +202,19 @@ it('a run’s second equal question for a child is refused, unless the first has
   expect(worker.stderr()).toContain('--id');
 });
 
+it('a second equal question is refused where the worker’s file is out of reach, and so is --suspend', async () => {
+  const [user, shop, bank] = await team('user', 'shop', 'bank');
+  bank.serve(() => 'paid');
+  const ask = `cotal ask --child --to ${bank.name} 'pay 10' --as ${shop.name}`;
+  const bills = `for bill in 1 2; do ${ask} || echo "refused: $?"; done; ${ask} --suspend --id 3 || echo "refused: $?"`;
+  // A sandbox mounts an empty folder over the worker's, or has its temporary folder elsewhere.
+  const script = `own=$(mktemp -d -p .)
+    (export COTAL_ASK_LOG=$own/asks TMPDIR=$own/missing; ${bills})
+    (export COTAL_ASK_LOG=$own/missing/other TMPDIR=$own; ${bills})`;
+  startWorker(shop.name, script);
+  expect(textOf(await user.ask({ to: shop.name, text: 'pay' }))).toMatch(/^(paid\nrefused: 65\nrefused: 65\n?){2}$/);
+});
+
 it('a reply by a number that cannot be looked up is refused, and a used id that cannot be is warned of', async () => {
   const { alice, bob, channel, pose, reply } = await trio();
   const { seq } = await pose(alice);

@@ -27,7 +27,9 @@ function jobWith(failing) {
     daemon: { epochs: { now: {} } },
     link: { isShutOut: false },
     receiver: { epochOf: nothing },
-    reporter: { note: nothing, resumed: nothing },
+    // A job that is not released reports a stall after a minute, when a later test may run in this process.
+    journal: { tell: nothing },
+    reporter: { note: nothing, stalled: nothing, resumed: nothing },
     entrance: new Entrance({ mustBeOpen: nothing, isOffline: () => false }),
     patience: new Patience(nothing, () => false),
     addresses: { isDirectAgent: async () => true },

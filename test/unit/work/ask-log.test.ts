@@ -1,6 +1,6 @@
-import { existsSync } from 'node:fs';
-import { expect, it } from 'vitest';
-import { AskLog, noteAsk } from '../../../src/connectors/work/ask-log.ts';
+import { existsSync, renameSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { AskLog, isRepeatedOutcome, noteAsk } from '../../../src/connectors/work/ask-log.ts';
 
 const [payer, writer] = ['payer', 'writer'].map((to) => ({ to, id: `child-${'0'.repeat(24)}` }));
 
@@ -19,4 +19,14 @@ it.each([
   run(() => noteAsk({ COTAL_ASK_LOG: log.path }));
   log.close();
   expect([log.silentChild, existsSync(log.path)]).toEqual([expected, false]);
+});
+
+it('a repeated outcome is noticed if only one of the two calls could write to the worker’s file', () => {
+  const log = new AskLog();
+  onTestFinished(() => log.close());
+  const isRepeated = () => isRepeatedOutcome({ COTAL_ASK_LOG: log.path }, payer.id);
+  renameSync(log.path, `${log.path}.away`);
+  expect(isRepeated()).toBe(false);
+  renameSync(`${log.path}.away`, log.path);
+  expect(isRepeated()).toBe(true);
 });

@@ -1,4 +1,5 @@
 /** Tells the recipient of child jobs which of them still await its answer. The answers never include a post's content. */
+import { nameOf } from '../../../domain/client/agent-names.ts';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { type ChildId, childId, readChildId } from '../../../domain/wire/link.ts';
@@ -6,9 +7,10 @@ import { HISTORY_MAX } from '../../../domain/wire/ops/limits.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { type Child, hasOutcome } from '../../children/child-index.ts';
 import { directAddress } from '../direct.ts';
-import type { RequestPorts } from '../operation.ts';
+import { lifecycleOf, type RequestPorts } from '../operation.ts';
 import { childStates } from './child-states.ts';
 import { standingsOf } from './orphans.ts';
+import { postedStates } from './post-states.ts';
 
 type State = DataOf<'checkQuestion'>['state'];
 
@@ -59,6 +61,15 @@ export async function confirmedQuestions(
   return { questions, after: page.at(-1)?.seq ?? after, more: page.length < unanswered.length };
 }
 
+/** Whether a reader may have the child. Its reports do not suffice, because a handler that blocks its process sends none. */
+async function mayBeHeld(ports: RequestPorts, recipient: string, { parent, seq = 0 }: Child): Promise<boolean> {
+  const asker = await lifecycleOf(ports, principalOf(parent.member));
+  const { states } = await postedStates(ports, asker, { to: nameOf(recipient), seqs: [seq] });
+  return states.some(
+    (post) => post.state === 'unknown' || post.runningMs !== undefined || (post.delivered && !post.returned),
+  );
+}
+
 export async function checkQuestion(
   ports: RequestPorts,
   principal: string,
@@ -72,6 +83,6 @@ export async function checkQuestion(
   if (child.number > number) return { state: 'replaced', by: childId({ stem, number: child.number }) };
   if (child.number < number) return { state: 'closed' };
   const [state = 'unknown'] = await statesOf(ports, child.parent.member, [child]);
-  const isRunning = typeof ports.reports.runOf(principal, child.seq ?? 0) === 'number';
+  const isRunning = (state === 'pending' || state === 'answered') && (await mayBeHeld(ports, principal, child));
   return { state, ...(isRunning && { isRunning }) };
 }
