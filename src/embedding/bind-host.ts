@@ -6,11 +6,12 @@ import { invokerOf } from '../machines/effects.ts';
 import { type HostInput, hostMachine } from '../machines/embedding/host.machine.ts';
 import { type PartName, partMachine, type StopRequested } from '../machines/embedding/part.machine.ts';
 import { ask } from '../services/bind-effects.ts';
-import { type Invocable, invocable } from '../services/invocable.ts';
 import { meshKeys } from '../services/local/keys/auth-store.ts';
 import { processRecord } from '../services/local/processes/process-record.ts';
-import { type HostOptions, type ResolvedHostOptions, readHostSetting } from './options.ts';
+import type { ResolvedHostOptions } from './options.ts';
+import { reviveCredentials } from './revival.ts';
 import { type Runs, refused, runOnce } from './runs.ts';
+import { withWatchOf } from './watch-invoked.ts';
 
 const runsByPart = new WeakMap<AnyActorRef, Runs>();
 
@@ -40,7 +41,8 @@ const runPart = (setting: ResolvedHostOptions) =>
       // As their parent, the effect also hears of the end of the run's machines.
       if (event.type === 'stop.requested') stop.abort(event.signal);
     });
-    void runOnce(input.name, { setting, runs, parent: self, stop, report: sendBack }).then(sendBack);
+    const watched = { ...setting, inspect: withWatchOf(part._parent, setting.inspect) };
+    void runOnce(input.name, { setting: watched, runs, parent: self, stop, report: sendBack }).then(sendBack);
     return () => stop.abort('stop');
   });
 
@@ -50,8 +52,10 @@ export function bindHost(setting: ResolvedHostOptions): typeof hostMachine {
     actors: {
       signCredentials: ask(async () => {
         try {
+          // Also with a store, missing keys have to refuse the start; `reviveCredentials` would only log that.
           const keys = await meshKeys({ root, space, create: false });
-          await keepCredentials({ root, keys, journal, createsEvictor: false });
+          if (setting.store) await reviveCredentials(setting);
+          else await keepCredentials({ root, keys, journal, createsEvictor: false });
           return { type: 'credentials.ready' };
         } catch (error) {
           const refusal = refused(error);
@@ -94,21 +98,3 @@ export const hostInput = ({ daemon, restarts = true }: ResolvedHostOptions): Hos
   running: daemon ? ['delivery', 'manager'] : ['manager'],
   restarts,
 });
-
-/**
- * Returns the state machine that `openManager` runs, to invoke in your own XState system. Its actor has the tag
- * `serving` while the manager serves, and with `daemon: true` the daemon too.
- *
- * To stop it and wait for its end, send it `{ type: 'stop.requested', signal: 'any reason' }`, and leave the invoking
- * state on `onDone`. If you leave that state earlier, the manager and the daemon release their leases and connections
- * in the background.
- * @throws Plane3Error that names the option, the environment variable or the workspace that cannot be used.
- */
-export function bindManager(options: HostOptions = {}): Invocable<typeof hostMachine, undefined> {
-  const setting = readHostSetting(options);
-  return invocable(bindHost(setting), {
-    input: () => hostInput(setting),
-    askedIn: () => undefined,
-    stop: { during: 'Hosting.Stopping', leadsTo: 'Ended' },
-  });
-}

@@ -1,37 +1,25 @@
 /** Runs the machine `host` as the root of a process: with its signals, its ports, and a promise of its end. */
 import { clearTimeout, setTimeout } from 'node:timers';
-import { type Actor, createActor, type InspectionEvent, toObserver, toPromise } from 'xstate';
+import { type Actor, createActor, toPromise } from 'xstate';
 import type { Agent } from '../client/client.ts';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { HostPort } from '../domain/servers.ts';
-import type { Watch } from '../inspector/watch.ts';
 import { watched } from '../inspector/watched.ts';
 import type { HostEnded, hostMachine } from '../machines/embedding/host.machine.ts';
 import type { Patterns } from '../manager/agents.ts';
-import type { Inspect } from '../services/bind-effects.ts';
 import { hasOtherListener, stopSignals } from '../services/daemon/stop-signals.ts';
 import { meshKeys } from '../services/local/keys/auth-store.ts';
 import { checkNodeGlobals } from '../services/local/node-globals.ts';
 import { agentsOf, type ManagedAgents, type Waiting, whenHost } from './agents.ts';
 import { bindHost, hostInput } from './bind-host.ts';
 import { hostExhibit } from './host-exhibit.ts';
-import { type HostOptions, type ResolvedHostOptions, readHostSetting } from './options.ts';
+import { type HostOptions, readHostSetting, watchOptionsOf } from './options.ts';
 import { type OwnAgentOptions, ownAgent } from './own-agent.ts';
 import { reviveCredentials } from './revival.ts';
+import { both } from './watch-invoked.ts';
 
 /** The options of `openManager`: these, and those of `HostOptions`. */
 export interface ManagerOptions extends HostOptions {
   /** Whether to stop on SIGTERM, SIGINT and SIGHUP. Default: true. Pass false if your program has a shutdown of its own. */
   readonly signals?: boolean | undefined;
-  /**
-   * The address on which to serve `/metrics`, `/healthz` and `/readyz`. A port alone listens on 127.0.0.1. Default:
-   * none.
-   */
-  readonly http?: number | HostPort | undefined;
-  /**
-   * The port on which to serve the inspector, which `cotal inspect` opens. 0 picks a free port. Default: no inspector.
-   */
-  readonly inspectorPort?: number | undefined;
   /** The path of a new file in which to record every transition of the state machines, for `cotal replay`. */
   readonly record?: string | undefined;
 }
@@ -71,7 +59,6 @@ export interface Manager extends ManagedAgents, AsyncDisposable {
   stop(reason?: string): Promise<HostEnded>;
 }
 
-const HIGHEST_PORT = 65_535;
 /** A process that still runs this long after its manager has ended has other work. */
 const OUTLIVED_MS = 2_000;
 
@@ -103,9 +90,9 @@ export async function openManager(options: ManagerOptions = {}): Promise<Manager
   checkNodeGlobals();
   const setting = readHostSetting(options);
   await meshKeys({ root: setting.root, space: setting.space, create: false });
-  const watch = await watchOf(setting, options);
+  const watch = await watched({ ...watchOptionsOf(setting), record: options.record });
   // The program may start a daemon as soon as this function returns.
-  await reviveCredentials(setting);
+  if (!setting.daemon) await reviveCredentials(setting);
   const inspect = both(watch?.inspect, options.inspect);
   const actor = createActor(bindHost({ ...setting, inspect }), {
     input: hostInput(setting),
@@ -146,29 +133,4 @@ export async function openManager(options: ManagerOptions = {}): Promise<Manager
     if (actor.getSnapshot().status === 'active') actor.send({ type: 'stop.requested', signal: reason });
     return ended;
   }
-}
-
-function watchOf(
-  { root, space, journal, daemon }: ResolvedHostOptions,
-  options: ManagerOptions,
-): Promise<Watch | undefined> {
-  const { inspectorPort, record } = options;
-  const http = typeof options.http === 'number' ? { host: '127.0.0.1', port: options.http } : options.http;
-  if (http !== undefined) checkPort('http', http.port);
-  if (inspectorPort !== undefined) checkPort('inspectorPort', inspectorPort);
-  return watched({ root, space, what: daemon ? 'delivery' : 'manager', journal, inspect: inspectorPort, http, record });
-}
-
-function checkPort(option: string, port: number): void {
-  if (Number.isInteger(port) && port >= 0 && port <= HIGHEST_PORT) return;
-  throw new Plane3Error('manager.option', { option, reason: `it needs a port, a number from 0 to ${HIGHEST_PORT}` });
-}
-
-function both(ours: Watch['inspect'] | undefined, theirs: Inspect | undefined): Inspect | undefined {
-  if (ours === undefined || theirs === undefined) return ours ?? theirs;
-  const observer = toObserver(theirs);
-  return (event: InspectionEvent) => {
-    ours(event);
-    observer.next?.(event);
-  };
 }

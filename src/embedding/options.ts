@@ -5,6 +5,7 @@ import { parseSpace } from '../domain/names.ts';
 import { plainCopy } from '../domain/plain-copy.ts';
 import { parseServers } from '../domain/servers.ts';
 import type { Inspect } from '../services/bind-effects.ts';
+import { guardedStore } from '../services/daemon/own-store.ts';
 import { brokerOf } from '../services/local/broker/broker-address.ts';
 import { readSettings, trustOf } from '../services/local/broker/saved-settings.ts';
 import { ownSpace } from '../services/local/workspace/default-space.ts';
@@ -12,9 +13,10 @@ import { workspaceRoot } from '../services/local/workspace/workspace.ts';
 import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { openJournal } from '../services/log.ts';
 import type { Journal, WritableStore } from '../services/ports.ts';
+import { type PortOptions, readPorts, type WatchSetting } from './watch-options.ts';
 
 /** The options that `openManager` and `bindManager` share. */
-export interface HostOptions {
+export interface HostOptions extends PortOptions {
   /** The workspace, in which `cotal up` has run. Default: the nearest one, from the working directory upwards. */
   readonly root?: string | undefined;
   /**
@@ -42,8 +44,8 @@ export interface HostOptions {
   /** Restarts the manager or the daemon after a failure that may be temporary, such as a lost broker. Default: true. */
   readonly restarts?: boolean | undefined;
   /**
-   * The secret store of a daemon that runs elsewhere. The manager renews the daemon's credentials in it. It cannot be
-   * combined with `daemon`. Default: the workspace's files.
+   * The secret store of the daemon, whether that runs in this process or elsewhere. The manager fills the store if it has
+   * none of the daemon's three credentials, and renews them. Each space needs a store of its own. Default: the workspace's files.
    */
   readonly store?: WritableStore | undefined;
   /**
@@ -74,14 +76,13 @@ export interface ResolvedHostOptions extends HostOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
+const STORE_METHODS = ['identity', 'read', 'write'] as const;
+
 /** @throws Plane3Error naming the option, the variable or the workspace that cannot be used. */
 export function readHostSetting(options: HostOptions): ResolvedHostOptions {
   const { standby = true, env = process.env } = options;
-  if (options.daemon && options.store) {
-    const reason =
-      'a daemon in the same process reads the workspace, so it does not go with "daemon"; for a daemon with your store, use bindDaemon or createDaemon of "plane3"';
-    throw new Plane3Error('manager.option', { option: 'store', reason });
-  }
+  const lacking = options.store && STORE_METHODS.find((name) => typeof options.store?.[name] !== 'function');
+  if (lacking) throw new Plane3Error('manager.option', { option: 'store', reason: `it has no method "${lacking}"` });
   if (options.url !== undefined) parseServers(options.url);
   readManagerNumbers(env);
   if (options.daemon) readNumbers(env);
@@ -89,9 +90,16 @@ export function readHostSetting(options: HostOptions): ResolvedHostOptions {
   const space = options.space === undefined ? ownSpace(root) : parseSpace(options.space);
   if (readSettings(root)?.mode === 'open') throw new Plane3Error('mesh.open', { space });
   const journal = guardedJournal(options.journal ?? openJournal({ process: 'manager', level: 'silent' }), space);
-  const setting = { ...plainCopy(options), root, space, standby, env, journal };
+  const store = options.store && guardedStore(options.store);
+  const setting = { ...plainCopy(options), root, space, standby, env, journal, store };
   currentBroker(setting);
   return setting;
+}
+
+/** @throws Plane3Error `manager.option` if a port is invalid. */
+export function watchOptionsOf(setting: ResolvedHostOptions): WatchSetting {
+  const { root, space, journal, daemon } = setting;
+  return { root, space, journal, what: daemon ? 'delivery' : 'manager', ...readPorts(setting) };
 }
 
 /** @throws Plane3Error if no address was given, and none is recorded for the workspace. */

@@ -79,15 +79,15 @@ function hasMoved(setting: ResolvedHostOptions, dialled: Broker): boolean {
 }
 
 async function runDaemon(request: RunRequest, broker: Broker): Promise<RunEnded> {
-  const { root, space, journal, env, standby } = request.setting;
+  const { root, space, journal, env, standby, store } = request.setting;
   // A process without a daemon does not load its code.
   const { createDaemon } = await import('../main.ts');
   let refusal: RunEnded | undefined;
   const onRefusal = (error: unknown): void => {
     refusal = refused(error);
   };
-  const nesting = { parent: request.parent, broker, onRefusal };
-  const daemon = createDaemon({ root, space, journal, env, standby, signals: false, nesting });
+  const nesting = { parent: request.parent, broker, root, onRefusal };
+  const daemon = createDaemon({ root, space, journal, env, standby, signals: false, nesting, ...(store && { store }) });
   request.runs.delivery = daemon;
   const outcome = await follow(daemon, request);
   return outcome.end === 'refused' ? (refusal ?? outcome) : outcome;
@@ -101,7 +101,8 @@ async function runManager(request: RunRequest, broker: Broker): Promise<RunEnded
   try {
     // Otherwise a TypeError would count as an unreachable broker, which is retried for ever.
     checkNodeGlobals();
-    await reviveCredentials(request.setting);
+    // The host's own daemon has its credentials signed before each run.
+    if (!request.setting.daemon) await reviveCredentials(request.setting);
     runs.manager = await openManagerProcess(options);
   } catch (error) {
     if (!signal.aborted) throw isOfDial(error) ? dialError(broker.url, error) : error;

@@ -92,8 +92,10 @@ function sourceOf({ told }: Entry, event: AnyEventObject): string | undefined {
   return at === -1 ? undefined : told.splice(0, at + 1).at(-1)?.source;
 }
 /** A root actor without a name of its own gets the machine's name. */
-const nameOf = ({ id, sessionId }: AnyActorRef, entry: Entry | undefined): string =>
-  id === sessionId ? (entry?.machine ?? id) : id;
+function nameOf(ref: AnyActorRef, entry: Entry | undefined): string {
+  const { id } = entry ?? ref;
+  return id === ref.sessionId ? (entry?.machine ?? id) : id;
+}
 /** By shape, not by class: a program that embeds us may have its own copy of XState. */
 function machineOf(logic: unknown): string | undefined {
   if (typeof logic !== 'object' || logic === null || !('root' in logic) || !('id' in logic)) return undefined;
@@ -112,13 +114,19 @@ const SWEEP_STEP = 256;
 export class Tap {
   readonly #now: () => number;
   readonly #failed: (error: unknown) => void;
+  readonly #top: AnyActorRef | undefined;
   readonly #listeners = new Set<TapListener>();
   /** All actors, including those that are never started. */
   readonly #entries = new WeakMap<AnyActorRef, Entry>();
   readonly #live = new Map<string, Entry>();
   #sweepAt = SWEEP_STEP;
 
-  constructor(of: { now?: () => number; failed?: (error: unknown) => void } = {}) {
+  /**
+   * @param of.top An actor that a program invokes, and that counts as a root. The program's names for it, and the content
+   *   of the program's events, are left out, because they may hold its secrets.
+   */
+  constructor(of: { now?: () => number; failed?: (error: unknown) => void; top?: AnyActorRef | undefined } = {}) {
+    this.#top = of.top;
     this.#now = of.now ?? Date.now;
     this.#failed = of.failed ?? (() => {});
   }
@@ -186,14 +194,15 @@ export class Tap {
 
   #created(ref: AnyActorRef, root: string): void {
     const parent = ref._parent;
+    const isTop = ref === this.#top;
     const entry: Entry = {
       ref,
       session: ref.sessionId,
-      id: ref.id,
-      parent: machineAbove(ref)?.sessionId,
+      id: isTop ? ref.sessionId : ref.id,
+      parent: isTop ? undefined : machineAbove(ref)?.sessionId,
       root,
       machine: machineOf('logic' in ref ? ref.logic : undefined),
-      effect: typeof ref.src === 'string' ? ref.src : '(inline)',
+      effect: typeof ref.src === 'string' && !isTop ? ref.src : '(inline)',
       began: this.#now(),
       last: undefined,
       facts: undefined,
@@ -238,7 +247,8 @@ export class Tap {
     if (entry?.machine !== undefined && entry.told.length < MAX_MAILBOX_EVENTS)
       entry.told.push({ event, source: source.session });
     if (source.machine === undefined || from === ref || event.type.startsWith('xstate.')) return;
-    source.said = added(source.said, { to: (ref as { systemId?: string }).systemId ?? nameOf(ref, entry), event });
+    const systemId = ref === this.#top ? undefined : (ref as { systemId?: string }).systemId;
+    source.said = added(source.said, { to: systemId ?? nameOf(ref, entry), event });
   }
 
   #raised(ref: AnyActorRef, event: AnyEventObject, taken: readonly AnyTransitionDefinition[]): void {
@@ -266,11 +276,12 @@ export class Tap {
     const raised = facts.every((fact) => fact === event)
       ? NONE
       : facts.filter((fact) => fact !== event && fact.type !== event.type);
+    const source = sourceOf(entry, event);
     const step: Step = {
       actor: entry,
       at: this.#now(),
-      event,
-      source: sourceOf(entry, event),
+      event: entry.ref === this.#top && source === undefined ? { type: event.type } : event,
+      source,
       facts: raised,
       before,
       after,

@@ -1,8 +1,9 @@
 /**
  * Sets up how a process is watched: `--inspect`, `--http`, `--record` and the debug log. Without any of them, nothing
- * is created and no port is opened. A process has only one tap, however many root actors it runs.
+ * is created and no port is opened. A process has only one tap, however many root actors it runs. An
+ * actor that a program invokes is watched like a process of its own.
  */
-import { type Actor, createActor, type InspectionEvent } from 'xstate';
+import { type Actor, type AnyActorRef, createActor, type InspectionEvent } from 'xstate';
 import type { doorMachine } from '../machines/inspector/door.machine.ts';
 import type { Journal } from '../services/ports.ts';
 import { type AddressName, removeAddress, writeAddress } from './address.ts';
@@ -29,6 +30,8 @@ export interface WatchOptions extends AddressName {
   readonly record?: string | undefined;
   /** Whether to log every step. This is expensive, so only do it on request. */
   readonly steps?: boolean;
+  /** The actor that a program invokes, if that is watched instead of a whole process. */
+  readonly top?: AnyActorRef | undefined;
 }
 
 export interface Watch {
@@ -50,9 +53,9 @@ const BACK_OFF_LIMIT_MS = 30_000;
  * @throws Plane3Error `record.file` if the file cannot be written; nothing was opened then.
  */
 export function watchProcess(options: WatchOptions): Watch | undefined {
-  const { what, journal, inspect, http, record: file, steps = false } = options;
+  const { what, journal, inspect, http, record: file, steps = false, top } = options;
   if (inspect === undefined && http === undefined && file === undefined && !steps) return undefined;
-  const tap = new Tap({ failed: once((error) => journal.tell('inspector.fault', { message: String(error) })) });
+  const tap = new Tap({ top, failed: once((error) => journal.tell('inspector.fault', { message: String(error) })) });
   let shown: Exhibit | undefined;
   const closing: (() => unknown)[] = [];
   if (file !== undefined) {

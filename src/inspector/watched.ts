@@ -1,4 +1,5 @@
 /** Loads the code behind inspector, metrics, recordings and the debug log only for a process that uses one of them. */
+import type { AnyActorRef } from 'xstate';
 import type { HostPort } from '../domain/servers.ts';
 import type { Journal } from '../services/ports.ts';
 import type { AddressName } from './address.ts';
@@ -11,6 +12,7 @@ export async function watched(
     readonly inspect: number | undefined;
     readonly http?: HostPort | undefined;
     readonly record?: string | undefined;
+    readonly top?: AnyActorRef;
   },
 ): Promise<Watch | undefined> {
   const steps = process.env.COTAL_LOG_LEVEL === 'debug';

@@ -16,7 +16,7 @@ export interface CredentialKeeper {
 }
 
 /** A daemon starts with at least this fraction of its credential's lifetime left. */
-const DELIVERY_LEAST = 0.5;
+export const DELIVERY_LEAST = 0.5;
 /**
  * Observer and evictor are renewed when less than this fraction of their lifetime is left, so that no daemon starts
  * with expired ones.

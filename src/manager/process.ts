@@ -155,11 +155,11 @@ export async function openManagerProcess(options: ManagerOptions): Promise<Manag
   const agents = agentWork({ ...work, goals: () => station.connection });
   const standing = standingCredentials({ keys, space, store });
 
+  const hasOwnStore = options.store !== undefined;
   const supply = supplyOwnDaemon({
-    ...{ root, space, journal, sign: standing.sign },
-    // An injected store is not that of the workspace's daemon.
-    standing: options.store === undefined ? standing.standing : async () => [],
-    isWanted: () => actor.getSnapshot().hasTag('serving') && !actor.getSnapshot().context.mayRenew,
+    ...{ root, space, journal, ...standing },
+    hasOwnStore,
+    isWanted: () => (actor.getSnapshot().hasTag('serving') ? !work.mayRenew() : hasOwnStore && isStandby),
   });
   const gate = () => (fence.holds() ? undefined : 'the lease fence does not hold');
   const storeLimit = bindStoreLimit({ station, journal, gate });

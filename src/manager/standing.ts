@@ -1,5 +1,6 @@
 /** Reads and renews the standing credentials in a store. */
 
+import { accountOf } from '../domain/auth/claims.ts';
 import { standingProfiles } from '../domain/auth/credential-plan.ts';
 import { isExpired } from '../domain/daemon/credential-life.ts';
 import { type Credential, credsText, fingerprintOf, readCreds } from '../services/credential.ts';
@@ -9,12 +10,13 @@ import type { WritableStore } from '../services/ports.ts';
 import type { RenewalPorts } from './bind-renewal.ts';
 import type { Workstation } from './workstation.ts';
 
-const STANDING = ['delivery', 'observer', 'evictor'] as const;
+export const STANDING = ['delivery', 'observer', 'evictor'] as const;
 type CredentialName = (typeof STANDING)[number];
 
 /**
  * Returns the two functions with which `renewCredentials` reads and renews the daemon's credentials in a secret store.
- * They do not create missing credentials, because those may be missing on purpose.
+ * They do not create missing credentials, because those may be missing on purpose. They leave out the credentials
+ * of another space or mesh.
  */
 export function standingCredentials(of: {
   keys: Workstation['keys'];
@@ -23,11 +25,15 @@ export function standingCredentials(of: {
 }): Pick<RenewalPorts, 'standing' | 'sign'> {
   const { keys, space, store } = of;
   const profiles = standingProfiles({ space, accounts: accountsOf(keys.space) });
+  const ours = [accountsOf(keys.space).plane, keys.operator.system.publicKey];
   const found = async (): Promise<{ name: CredentialName; credential: Credential }[]> => {
     const texts = await Promise.all(STANDING.map(async (name) => ({ name, text: await store.read(name) })));
-    return texts.flatMap(({ name, text }) =>
+    const all = texts.flatMap(({ name, text }) =>
       text === undefined ? [] : [{ name, credential: readCreds(text, `${name}.creds`) }],
     );
+    const isOurs = ({ credential }: { credential: Credential }): boolean => ours.includes(accountOf(credential.claims));
+    // The spaces of a workspace share the account of observer and evictor, so `delivery` tells whose those are.
+    return all.some((each) => each.name === 'delivery' && !isOurs(each)) ? [] : all.filter(isOurs);
   };
   return {
     standing: async () =>
@@ -61,10 +67,7 @@ export function standingCredentials(of: {
  */
 export async function renewExpired({ keys, store }: Pick<Workstation, 'keys' | 'store'>): Promise<string[]> {
   const { standing, sign } = standingCredentials({ keys, space: keys.space.space, store });
-  const ours = [accountsOf(keys.space).plane, keys.operator.system.publicKey];
-  const names = (await standing())
-    .filter(({ claims }) => isExpired(claims, Date.now()) && ours.includes(claims.nats.issuer_account ?? claims.iss))
-    .map(({ name }) => name);
+  const names = (await standing()).filter(({ claims }) => isExpired(claims, Date.now())).map(({ name }) => name);
   if (names.length > 0) await sign(names);
   return names;
 }

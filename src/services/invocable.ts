@@ -8,6 +8,7 @@
  */
 import {
   type ActorLogic,
+  type AnyActorRef,
   type AnyActorScope,
   type AnyMachineSnapshot,
   type AnyStateMachine,
@@ -31,6 +32,8 @@ interface Invocation<Machine extends AnyStateMachine, Asked> {
   input(asked: Asked): InputFrom<Machine>;
   /** Reads from a persisted context what was asked for, because XState passes no input to a restored actor. */
   askedIn(context: ContextFrom<Machine>): NoInfer<Asked>;
+  /** Called when an actor starts, new or restored, before its children do. */
+  onStart?(actor: AnyActorRef): void;
   /** For a machine that takes time to stop: the state in which it does, and the one that follows. */
   readonly stop?: { readonly during: string; readonly leadsTo: string };
 }
@@ -48,12 +51,17 @@ export function invocable<Machine extends AnyStateMachine, Asked>(
   return restorable(machine.provide(implementations), invocation) as never;
 }
 
-/** Replaces the machine's `restoreSnapshot`, also in the machines that its `provide` returns. */
+/** Replaces the machine's `restoreSnapshot` and `start`, also in the machines that its `provide` returns. */
 function restorable(machine: AnyStateMachine, invocation: Invocation<AnyStateMachine, unknown>): AnyStateMachine {
-  const { askedIn, stop } = invocation;
+  const { askedIn, stop, onStart } = invocation;
   const [restore, provide] = [machine.restoreSnapshot.bind(machine), machine.provide.bind(machine)];
+  const start = machine.start.bind(machine);
   return Object.assign(machine, {
     provide: (more: Parameters<typeof provide>[0]) => restorable(provide(more), invocation),
+    start(snapshot: AnyMachineSnapshot, scope: AnyActorScope): void {
+      onStart?.(scope.self);
+      start(snapshot);
+    },
     restoreSnapshot(saved: AnyMachineSnapshot, scope: AnyActorScope): AnyMachineSnapshot {
       const childless = { ...saved, children: {} };
       if (saved.status !== 'active') return restore(childless, scope);

@@ -6,7 +6,7 @@ import { agentOf, hasQueue, type Judged, judged, needsLook, worstFirst } from '.
 import { listeningText } from '../../domain/wire/reports.ts';
 import { AGENTS_FACT } from '../../launcher/doctor/agents-fact.ts';
 import type { CheckName } from '../../launcher/doctor/checks.ts';
-import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
+import { type Fact, hostIn, valueIn } from '../../launcher/doctor/fact.ts';
 import { isStoreSilent } from '../../launcher/doctor/silent-store.ts';
 import { inWorkspace } from '../shared/command-text.ts';
 import type { Output } from '../shared/output.ts';
@@ -97,7 +97,8 @@ function deliveryLine(of: (name: CheckName) => Fact | undefined, facts: readonly
   const host = hostIn(facts);
   if (host !== undefined) return line(true, `delivering, in another container (host ${host})`);
   const own = of('delivery.process');
-  const isOwn = own?.ok === true && !(own.value as { standby?: true }).standby;
+  const { pid, standby } = valueIn<{ pid: number | null; standby: true }>(facts, 'delivery.process');
+  const isOwn = own?.ok === true && pid !== null && !standby;
   return line(true, isOwn ? 'delivering' : 'delivering, through another daemon');
 }
 

@@ -40,8 +40,11 @@ export function whyStale(found: FoundCredential, profile: Profile, asked: AskedO
   return whyEnding(claims, asked.nowMs, asked.least);
 }
 
+/** When a credential was issued, and when it expires, in seconds since the epoch. */
+export type Life = { readonly iat: number; readonly exp?: number | undefined };
+
 /** Says so if a credential has less than the share `least` of its lifetime left. */
-export function whyEnding({ exp, iat }: UserClaims, nowMs: number, least: number): string | undefined {
+export function whyEnding({ exp, iat }: Life, nowMs: number, least: number): string | undefined {
   if (exp === undefined) return undefined;
   const left = exp * 1000 - nowMs;
   if (left <= 0) return `expired at ${new Date(exp * 1000).toISOString()}`;

@@ -14,6 +14,7 @@ const OUTLOOKS: Readonly<Record<string, Outlook>> = {
   'lease-taken': 'passing',
   rail: 'passing',
   'broker.unreachable': 'passing',
+  'secrets.failed': 'passing',
   'start.nameless': 'passing',
   'start.unreachable': 'passing',
 

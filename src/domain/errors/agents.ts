@@ -61,7 +61,7 @@ export const agentErrors = defineErrors({
   },
   'manager.option': {
     kind: 'refuse',
-    template: 'the option "{option}" of the manager cannot be used: {reason}',
+    template: 'the option "{option}" cannot be used: {reason}',
     help: 'Nothing was started.',
   },
   'manager.ended': {

@@ -102,6 +102,17 @@ export const deliveryErrors = defineErrors({
     template: 'the delivery credential cannot be used: {reason}',
     help: 'No connection was made. "cotal up --detach" issues a new credential and starts the daemon; "cotal doctor --fix" only issues it.',
   },
+  'start.store': {
+    kind: 'refuse',
+    template:
+      '{reason}. The daemon reads the secret store {store}, which a manager fills only if it has none of the three credentials',
+    help: 'Give each space a store of its own, and pass it to the manager as "store". To have it filled again, delete delivery, observer and evictor from it, and restart the manager.',
+  },
+  'secrets.failed': {
+    kind: 'retry',
+    template: 'the secret store {store} could not {action}: {reason}',
+    help: 'Check that the store that was passed as "store" can be reached.',
+  },
   'start.open-mesh': {
     kind: 'refuse',
     template: 'space {space} is an open mesh, which stores nothing and has no delivery daemon',

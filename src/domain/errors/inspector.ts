@@ -5,7 +5,7 @@ export const inspectorErrors = defineErrors({
   'inspect.none': {
     kind: 'refuse',
     template: 'no process of space {space} in {root} is running with --inspect',
-    help: 'Start the mesh with "cotal up --detach --inspect". If it is running, "cotal down" comes first.',
+    help: 'Start the mesh with "cotal up --detach --inspect". If it is running, "cotal down" comes first. If your program embeds the manager or the daemon, give it the option inspectorPort instead.',
   },
   'inspect.other': {
     kind: 'refuse',

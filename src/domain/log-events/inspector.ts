@@ -24,6 +24,7 @@ export const inspectorEvents = defineEvents({
   },
   'inspector.fault': {
     level: 'error',
+    line: '! the inspector or the metrics have failed: {message}. Everything else works',
     meaning: 'An internal error in the inspector. The state machines are not affected. Logged once.',
   },
   'recording.began': { level: 'info', meaning: 'Every step of every state machine is written to a file.' },

@@ -35,7 +35,8 @@ export const managerEvents = defineEvents({
   'manager.not-owner': {
     level: 'warn',
     line: '! manager: does not renew the credentials of the serving daemon: {message}',
-    meaning: 'The daemon reads another workspace, as a standby does. Those of a daemon in this one are still renewed.',
+    meaning:
+      'The daemon reads another workspace or secret store, as a standby does. Those of a daemon in this workspace, or in the manager’s own store, are still renewed.',
   },
   'manager.repaired': {
     level: 'info',

@@ -27,12 +27,19 @@ export function untilHalf({ iat, exp }: Life, nowMs: number): number {
 const tickOf = ({ iat, exp }: Life): number =>
   exp === undefined ? LONGEST_MS : Math.max(SHORTEST_MS, (exp - iat) * 1000 * TICK);
 
-/** Which credentials are due, and the longest time until the next check. */
+/**
+ * Which credentials are due, and the longest time until the next check.
+ * @param delay The share of its lifetime by which each is due later.
+ */
 export function duePlan(
   standing: readonly { readonly name: string; readonly claims: Life }[],
   nowMs: number,
+  delay = 0,
 ): { due: string[]; waitMs: number } {
-  const waits = standing.map(({ name, claims }) => ({ name, ms: untilHalf(claims, nowMs), tick: tickOf(claims) }));
+  const waits = standing.map(({ name, claims }) => {
+    const delayMs = ((claims.exp ?? claims.iat) - claims.iat) * 1000 * delay;
+    return { name, ms: untilHalf(claims, nowMs - delayMs), tick: tickOf(claims) };
+  });
   const looks = waits.map(({ ms, tick }) => (ms > 0 ? Math.min(ms, tick) : tick));
   return {
     due: waits.filter(({ ms }) => ms === 0).map(({ name }) => name),

@@ -4,6 +4,7 @@
  * by a seed from the store. So a store with the same name but other content does not pass.
  */
 import { z } from 'zod';
+import { withoutSecrets } from '../errors/url-secrets.ts';
 
 export const storeIdentitySchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('fs'), root: z.string().min(1) }),
@@ -11,16 +12,24 @@ export const storeIdentitySchema = z.discriminatedUnion('kind', [
 ]);
 /**
  * Identifies a secret store: the files of the workspace `root`, or a store of your own, for which `coordinate` is any
- * text that names it, such as its URL.
+ * text that names it, such as its URL. Messages show a URL without its login and query.
  */
 export type StoreIdentity = z.infer<typeof storeIdentitySchema>;
 
-/** Name of the store for messages. */
-export const storeName = (identity: StoreIdentity): string =>
+/** The name by which stores are compared. It may contain a password, so it must not be shown. */
+export const exactName = (identity: StoreIdentity): string =>
   identity.kind === 'fs' ? identity.root : `injected ${identity.coordinate}`;
 
+/** Name of the store for messages. */
+export const storeName = (identity: StoreIdentity): string =>
+  identity.kind === 'fs' ? identity.root : withoutSecrets(identity.coordinate);
+
+/** The name for a message that compares two stores. It marks a program's own store as "injected". */
+const kindAndName = (identity: StoreIdentity): string =>
+  `${identity.kind === 'fs' ? '' : 'injected '}${storeName(identity)}`;
+
 const isSame = (one: StoreIdentity, other: StoreIdentity): boolean =>
-  storeName(one) === storeName(other) && one.kind === other.kind;
+  exactName(one) === exactName(other) && one.kind === other.kind;
 
 /** Signed with the seed in the store: this key belongs to this run of this holder. */
 export const attestationText = (of: { space: string; holder: string; incarnation: string; proofKey: string }): string =>
@@ -33,7 +42,7 @@ export const proofText = (of: {
   challenge: string;
   identity: StoreIdentity;
 }): string =>
-  JSON.stringify(['plane3.store.1', of.space, of.incarnation, of.challenge, of.identity.kind, storeName(of.identity)]);
+  JSON.stringify(['plane3.store.1', of.space, of.incarnation, of.challenge, of.identity.kind, exactName(of.identity)]);
 
 export type ProofVerdict =
   | { readonly kind: 'matched'; readonly incarnation: string }
@@ -63,12 +72,10 @@ export function judgeProof(read: ProofReading): ProofVerdict {
     return no(`answered by ${answer.incarnation}, but the lease is held by ${row.holder}, ${row.incarnation}`);
   }
   if (!read.isSigned) return no('the answer is not signed by the key of the lease row');
-  if (!isSame(answer.identity, ours)) {
-    return { kind: 'mismatched', ours: storeName(ours), theirs: storeName(answer.identity) };
-  }
-  if (!read.isAttested) {
-    const theirs = `${storeName(ours)} with another delivery credential in it`;
-    return { kind: 'mismatched', ours: storeName(ours), theirs };
-  }
+  const [ourName, theirName] = [kindAndName(ours), kindAndName(answer.identity)];
+  const mismatch = (theirs: string): ProofVerdict => ({ kind: 'mismatched', ours: ourName, theirs });
+  if (!isSame(answer.identity, ours))
+    return mismatch(theirName === ourName ? `${theirName} with another login or query` : theirName);
+  if (!read.isAttested) return mismatch(`${ourName} with another delivery credential in it`);
   return { kind: 'matched', incarnation: answer.incarnation };
 }

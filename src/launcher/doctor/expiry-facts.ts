@@ -1,7 +1,7 @@
 /** Checks of what expires. Each fails while there is still time to renew it. */
 import { existsSync } from 'node:fs';
 import type { NatsConnection } from '@nats-io/nats-core';
-import type { UserClaims } from '../../domain/auth/claims.ts';
+import type { Life } from '../../domain/auth/credential-plan.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { AUTHORITY_RENEW_DAYS, authorityPath, lifeOf, RENEW_DAYS } from '../../services/local/keys/certificates.ts';
@@ -18,7 +18,7 @@ const dateOf = (ms: number): string => new Date(ms).toISOString();
 
 export function credentialFact(
   name: (typeof CREDENTIALS)[number],
-  claims: UserClaims | undefined,
+  claims: Life | undefined,
   whyStale: string | undefined,
 ): Fact {
   const expiresAt = claims?.exp === undefined ? null : dateOf(claims.exp * 1000);

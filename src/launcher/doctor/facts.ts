@@ -50,6 +50,7 @@ import { leaseFact } from './lease-fact.ts';
 import { linkFacts } from './link-fact.ts';
 import { commandsOf, startAlone, upPidOf } from './mesh-commands.ts';
 import { OUTCOMES_FACT, outcomesFact, withHolders } from './outcomes-fact.ts';
+import { askOwnStore, withOwnStore } from './own-store.ts';
 import { parkedFact } from './parked-fact.ts';
 import { patternsFacts } from './patterns-fact.ts';
 import { pendingFact, withoutConfirmed } from './pending-fact.ts';
@@ -126,10 +127,11 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
     );
     const scheduler = () => open({ address: address ?? '', tls, keys, space, profile: 'scheduler' });
     const ofTimers = canAsk ? timersFacts(space, scheduler, ASK_MS) : [];
+    const asking = canAsk && { ...opened, space, principal: PRINCIPAL, timeoutMs: ASK_MS };
+    const ofOwnStore = asking && askOwnStore(asking);
     const hasManager = isManaged(options, settings);
     const ofRoom = async (): Promise<Fact[]> => {
       const room = await roomFacts(options, hasManager, access);
-      const asking = canAsk && { ...opened, space, principal: PRINCIPAL, timeoutMs: ASK_MS };
       return asking ? Promise.all(room.map((each) => withHolders(each, asking))) : room;
     };
     if (hasManager) {
@@ -161,7 +163,8 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
       } as const;
       facts.push(...(await certificateFacts(root, settings, async () => dial(await mint(keys, observer)))));
     }
-    return facts;
+    const ownStore = await ofOwnStore;
+    return ownStore ? withOwnStore(facts, ownStore) : facts;
   } finally {
     if (typeof opened !== 'string') await opened.connection.close();
   }

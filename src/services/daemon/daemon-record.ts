@@ -6,7 +6,6 @@ import type { Fence } from '../fence.ts';
 import { processRecord } from '../local/processes/process-record.ts';
 import { isReadOnly } from '../local/workspace/workspace.ts';
 import type { ProcessRecord } from '../ports.ts';
-import type { Start } from './start.ts';
 
 export interface DaemonRecord extends Omit<ProcessRecord, 'write'> {
   /**
@@ -16,10 +15,11 @@ export interface DaemonRecord extends Omit<ProcessRecord, 'write'> {
   write(): void;
 }
 
-export function daemonRecord({ space, start, fence }: { space: string; start: Start; fence: Fence }): DaemonRecord {
+export function daemonRecord(of: { space: string; rootOf(): string | undefined; fence: Fence }): DaemonRecord {
+  const { space, rootOf, fence } = of;
   let own: ProcessRecord | undefined;
   const record = (): ProcessRecord | undefined => {
-    const { root } = start;
+    const root = rootOf();
     if (own === undefined && root !== undefined && !isReadOnly(root))
       own = processRecord({ root, what: 'delivery', space });
     return own;

@@ -7,7 +7,7 @@ import { connectOnce } from '../nats/connection/connect.ts';
 import { askCertificates } from '../nats/system/expiry.ts';
 import type { Start } from './start.ts';
 
-async function stored({ store }: Start, name: 'observer' | 'evictor'): Promise<Credential | undefined> {
+export async function stored({ store }: Start, name: 'observer' | 'evictor'): Promise<Credential | undefined> {
   const text = await store.read(name);
   return text === undefined ? undefined : readCreds(text, `${name}.creds`);
 }

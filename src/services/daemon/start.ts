@@ -10,7 +10,7 @@ import { unfitForLease } from '../../domain/daemon/lease.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { refuseOldServer } from '../../domain/launcher/versions.ts';
-import { storeName } from '../../domain/manager/store-proof.ts';
+import { exactName, storeName } from '../../domain/manager/store-proof.ts';
 import { areAmong, refuseLogin, splitServers } from '../../domain/servers.ts';
 import { bucketStream, buckets } from '../../domain/wire/subjects.ts';
 import { recordFor } from '../local/broker/own-record.ts';
@@ -28,6 +28,7 @@ import { readMaxAge } from '../nats/rows/rows.ts';
 import { admit, type SweepSource } from '../nats/system/sweep.ts';
 import type { Clock, Journal, SecretStore } from '../ports.ts';
 import { CredentialKeeper } from './credential-keeper.ts';
+import { guardedStore } from './own-store.ts';
 
 export interface StartRequest {
   readonly space: string;
@@ -52,6 +53,8 @@ export interface StartRequest {
  * gets only that message when the daemon ends.
  */
 const REMEDY = '; "cotal doctor --fix" issues a new one, and so does openManager({ daemon: true }) at each start';
+/** The errors that say what is wrong with a credential. */
+const OF_CREDENTIALS = ['start.credential', 'credential.unreadable', 'start.unauthorized', 'start.observer'];
 const GREETING_MS = 1_000;
 const LOCAL_DEFAULT = 'nats://127.0.0.1:4222';
 
@@ -75,6 +78,11 @@ export class Start {
   get root(): string | undefined {
     return this.#root;
   }
+  /** The name of the secret store that the caller has supplied, if it has. */
+  get ownStore(): string | undefined {
+    const { store } = this.#asked;
+    return store && storeName(store.identity());
+  }
   get store(): SecretStore {
     return known(this.#store);
   }
@@ -94,7 +102,7 @@ export class Start {
       throw new Plane3Error('start.credential', { reason: '"creds" takes the path of its file, not its text' });
     }
     if (store === undefined) this.#root = workspaceRoot(root);
-    const own = store ?? readOnly(fsStore({ root: known(this.#root), space }));
+    const own = readOnly(store ? guardedStore(store) : fsStore({ root: known(this.#root), space }));
     this.#store = creds === undefined ? own : withCreds(own, creds);
   }
 
@@ -110,7 +118,7 @@ export class Start {
     }
     await this.keeper.begin().catch((error: unknown) => {
       const hasKeys = root !== undefined && existsSync(authFolder(root));
-      if (!hasKeys || !(error instanceof Plane3Error && error.is('start.credential'))) throw error;
+      if (!hasKeys || !(error instanceof Plane3Error && error.is('start.credential'))) throw this.#withStore(error);
       throw new Plane3Error('start.credential', { reason: `${error.facts.reason}${REMEDY}` });
     });
   }
@@ -188,7 +196,14 @@ export class Start {
   }
 
   async admitObserver(): Promise<void> {
-    await admit(this.sweepSource);
+    await admit(this.sweepSource).catch((error: unknown) => Promise.reject(this.#withStore(error)));
+  }
+
+  /** An error about a credential in the caller's store has to name that store: no command of ours can repair it. */
+  #withStore(error: unknown): unknown {
+    const store = this.#asked.creds === undefined ? this.ownStore : undefined;
+    if (store === undefined || !(error instanceof Plane3Error && OF_CREDENTIALS.includes(error.code))) return error;
+    return new Plane3Error('start.store', { reason: error.message, store }, { cause: error });
   }
 
   /**
@@ -198,7 +213,7 @@ export class Start {
   get sweepSource(): SweepSource {
     const { name: _, ...dial } = this.broker;
     const accounts = accountsIn(this.keeper.current.claims);
-    return { store: this.store, accounts, dial, nowMs: () => this.#asked.clock.now().wallMs };
+    return { store: this.store, ownStore: this.ownStore, accounts, dial, nowMs: () => this.#asked.clock.now().wallMs };
   }
 
   async openEndpoint(): Promise<void> {
@@ -216,7 +231,7 @@ export class Start {
       const reason = whyOf(error);
       if (kind === 'unauthorized' || kind === 'expired') {
         const path = this.#asked.creds ?? 'delivery.creds';
-        throw new Plane3Error('start.unauthorized', { url: dial.url, path, reason }, { cause: error });
+        throw this.#withStore(new Plane3Error('start.unauthorized', { url: dial.url, path, reason }, { cause: error }));
       }
       // A nats-server with default limits closes the connection when it gets a credential as large as ours, and so looks
       // unreachable. So check the INFO line with which each server greets a client, and report an unsuitable server as such.
@@ -243,7 +258,7 @@ const readOnly = ({ identity, read }: SecretStore): SecretStore => ({ identity, 
  * path, because whoever renews the credential has to know about the file.
  */
 const withCreds = (store: SecretStore, path: string): SecretStore => ({
-  identity: () => ({ kind: 'injected', coordinate: `${storeName(store.identity())} with ${resolve(path)}` }),
+  identity: () => ({ kind: 'injected', coordinate: `${exactName(store.identity())} with ${resolve(path)}` }),
   read: async (name) => (name === 'delivery' ? readIfThere(path) : store.read(name)),
 });
 

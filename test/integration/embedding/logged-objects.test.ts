@@ -9,9 +9,30 @@ import { startMesh } from '../../../src/testing/mesh.ts';
 
 const SEED = /S[OAU][A-Z2-7]{56}/;
 
+/**
+ * What `console.log` shows at any depth, with each object only where it first appears. Actors refer to each other on so many
+ * paths that `inspect` would otherwise give up after 128 MB of repetitions.
+ */
+function inspected(value: unknown): string {
+  const expanded = new WeakSet();
+  function onlyOnce(this: object, depth: number) {
+    if (expanded.has(this)) return '[shown above]';
+    if (depth === Number.POSITIVE_INFINITY) expanded.add(this);
+    return this;
+  }
+  Object.defineProperty(Object.prototype, inspect.custom, { value: onlyOnce, configurable: true, writable: true });
+  try {
+    const text = inspect(value, { depth: Number.POSITIVE_INFINITY, maxArrayLength: null, maxStringLength: null });
+    expect(text.includes('Inspection interrupted prematurely'), 'the stack is too small').toBe(false);
+    return text;
+  } finally {
+    delete Object.prototype[inspect.custom];
+  }
+}
+
 /** What pino, `JSON.stringify` and `console.log` show. */
 function shown(value: unknown): string {
-  const lines = [inspect(value, { depth: Number.POSITIVE_INFINITY, maxArrayLength: null, maxStringLength: null })];
+  const lines = [inspected(value)];
   const log = pino({}, { write: (line) => void lines.push(line) });
   log.info(value);
   log.info({ nested: [{ value }] });
@@ -57,6 +78,9 @@ it('no object of the libraries shows a private key, which can still be read by n
     own: station.credential(),
     handshakes: library.bindHandshakes(station),
   };
+  // A key that is there is found, also behind all actors.
+  const shared = { held: new Map([[1, Promise.resolve(added.creds)]]) };
+  expect(inspected([actors, shared, shared]).split(SEED)).toHaveLength(2);
   const leaking = Object.entries(objects).filter(([, value]) => SEED.test(shown(value)));
   expect(leaking.map(([name]) => name)).toEqual([]);
   for (const secret of [added.creds, granted.creds, station.keys.operator.operator.seed]) expect(secret).toMatch(SEED);

@@ -32,7 +32,7 @@ it('each event of a mesh is a record of the logger, with a level and a message, 
   ]);
   expect(records.some(({ msg, plane3 }) => msg === plane3.event)).toBe(true);
   expect(stderr).toBe('');
-}, 120_000);
+});
 
 it('winston gets the sentence and the facts, also of a sentence with a placeholder of its own', () => {
   const { stdout } = program(`
@@ -52,7 +52,7 @@ it('winston gets the sentence and the facts, also of a sentence with a placehold
       .split('\n')
       .map((line) => JSON.parse(line)),
   ).toMatchObject([record, record]);
-}, 120_000);
+});
 
 it('without a level, a journal writes the records of warnings to stderr, and not those of lower levels', () => {
   const { stderr } = program(`
@@ -61,7 +61,7 @@ it('without a level, a journal writes the records of warnings to stderr, and not
     journal.tell('manager.serving', { space: 'main' });
     journal.tell('manager.doubt', { why: 'x' });`);
   expect(stderr.match(/"event":"[^"]+"/g)).toEqual(['"event":"manager.doubt"']);
-}, 120_000);
+});
 
 it.each([
   [undefined, 2],

@@ -54,8 +54,8 @@ async function expectDelivering() {
   }
 }
 
-it('bad options are refused at once, and a store beside the manager’s daemon leads to bindDaemon', () => {
-  expect(() => manager({ store: fsStore(place) })).toThrow('bindDaemon');
+it('bad options are refused at once', () => {
+  expect(() => manager({ store: { ...fsStore(place), write: undefined } })).toThrow('no method "write"');
   expect(() => daemon({ space: 'no space' })).toThrow('no space');
 });
 

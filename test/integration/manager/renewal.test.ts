@@ -151,8 +151,10 @@ it('of two managers with one secret store exactly one renews credentials, and th
   for (const each of [one, two]) await each.end();
 });
 
-it('a manager that uses another secret store than the daemon logs where both stores are and renews no credential', async () => {
+it('a manager that uses another secret store than the daemon logs where both stores are, and renews only its own', async () => {
   daemon = await startInProcess(mesh);
+  const files = fsStore({ root: mesh.root, space: mesh.space });
+  const before = await files.read('delivery');
   const elsewhere = mkdtempSync(join(tmpdir(), 'plane3-elsewhere-'));
   const store = fsStore({ root: elsewhere, space: mesh.space });
   const expired = await mesh.credsFor('delivery', { lifeS: 1 });
@@ -162,9 +164,11 @@ it('a manager that uses another secret store than the daemon logs where both sto
     space: 'main',
     message: `we write into ${elsewhere}, the daemon re-reads ${mesh.root}`,
   });
+  // A daemon that reads this store may take over later.
+  await until(async () => (await deliveryIn(store)).jwt !== expired.jwt, 'its own store is renewed', PATIENT);
   await stop();
   expect(journal.names()).not.toContain('manager.renewal');
-  expect((await deliveryIn(store)).jwt).toBe(expired.jwt);
+  expect([(await deliveryIn(store)).publicKey, await files.read('delivery')]).toEqual([expired.publicKey, before]);
   rmSync(elsewhere, { recursive: true });
 });
 

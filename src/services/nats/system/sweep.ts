@@ -35,6 +35,8 @@ import { clusterInfoOf, scanAccount } from './account-scan.ts';
 
 export interface SweepSource {
   readonly store: Pick<SecretStore, 'read'>;
+  /** The name of that store, if it is a program's own. */
+  readonly ownStore?: string | undefined;
   readonly accounts: Accounts;
   /** How to reach the broker. The sweep adds the credential. */
   readonly dial: Omit<Dial, 'credential' | 'name'>;
@@ -117,7 +119,8 @@ export class Sweeper {
   async evict(principals: readonly string[]): Promise<DataOf<'evictPrincipals'> | 'silent'> {
     const { observer, evictor } = await this.#credentials('evictPrincipals');
     if (evictor === undefined) {
-      const reason = 'evictor.creds is missing; "cotal doctor --fix" creates it';
+      const { ownStore } = this.#source;
+      const reason = `evictor.creds is missing${ownStore ? ` in the secret store ${ownStore}` : '; "cotal doctor --fix" creates it'}`;
       throw new Plane3Error('rail.not-wired', { op: 'evictPrincipals', reason });
     }
     this.#tally.add('sweep.requests');

@@ -13,6 +13,7 @@ import { type Handlers, lifecycleOf, ofProcess } from '../operation.ts';
 export const managerHandlers: Handlers<typeof adminOps> = {
   reloadCreds: ofProcess('reloadCreds'),
   reloadStoreIdentity: ofProcess('reloadStoreIdentity'),
+  describeCredentials: ofProcess('describeCredentials'),
   evictPrincipals: ofProcess('evictPrincipals'),
   principalLiveness: ofProcess('principalLiveness'),
   reauthorize: {

@@ -1,0 +1,76 @@
+/** Issues the daemon's credentials into a program's own secret store. Those of another space are never replaced. */
+import { join } from 'node:path';
+import { standingProfiles, whyStale } from '../domain/auth/credential-plan.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { storeName } from '../domain/manager/store-proof.ts';
+import { DELIVERY_LEAST, findCredential } from '../launcher/credentials.ts';
+import { STANDING, standingCredentials } from '../manager/standing.ts';
+import { credsText } from '../services/credential.ts';
+import { accountsOf, type MeshKeys } from '../services/local/keys/auth-store.ts';
+import { credsPath, mint } from '../services/local/keys/mint.ts';
+import { withFileLock } from '../services/local/processes/file-lock.ts';
+import { cotalFolder } from '../services/local/workspace/workspace.ts';
+import type { Journal, WritableStore } from '../services/ports.ts';
+
+interface Filling {
+  readonly keys: MeshKeys;
+  readonly store: WritableStore;
+  readonly journal: Journal;
+}
+
+/** The stores that this process has begun to fill, and not finished. The next try goes on with them. */
+const unfinished = new WeakSet<WritableStore>();
+
+/** Fills the store only if it has none of the credentials, because a single one may be missing on purpose. */
+export async function fillStore({ root, keys, store, journal }: Filling & { root: string }): Promise<void> {
+  if ((await store.read('delivery')) !== undefined) return;
+  const { space } = keys.space;
+  const profiles = standingProfiles({ space, accounts: accountsOf(keys.space) });
+  const inWorkspace = (name: string) => findCredential(credsPath(root, space, name));
+  const work = async (): Promise<void> => {
+    const texts = await Promise.all(STANDING.map((name) => store.read(name)));
+    const present = STANDING.filter((_, at) => texts[at] !== undefined);
+    if (present.length > 0 && !unfinished.has(store)) return;
+    unfinished.add(store);
+    // An evictor that is missing beside an observer was removed on purpose.
+    const isEvicting =
+      inWorkspace('evictor').found.kind !== 'missing' || inWorkspace('observer').found.kind === 'missing';
+    const names = STANDING.filter((name) => !present.includes(name) && (name !== 'evictor' || isEvicting));
+    // `delivery` is written last, because a daemon starts as soon as it finds that.
+    for (const name of names.toReversed()) {
+      // A store that hides an outage only seems empty. The same key as before keeps a running daemon's store proof valid.
+      const { pair } = inWorkspace(name);
+      const credential = await mint(keys, { profile: profiles[name], name: `local.${name}`, ...(pair && { pair }) });
+      await store.write(name, credsText(credential));
+    }
+    unfinished.delete(store);
+    journal.tell('up.minted', { name: names.join(', '), reason: 'the secret store was empty' });
+  };
+  // Several instances of a program may start at once.
+  await withFileLock({ path: join(cotalFolder(root), 'secret-store'), work });
+}
+
+/**
+ * Renews the credentials that are due, or that have the permissions of another release, before a daemon starts with them.
+ * @throws Plane3Error `start.store` if the store belongs to another space.
+ */
+export async function renewStale({ keys, store, journal }: Filling): Promise<void> {
+  const { space } = keys.space;
+  const { standing, sign } = standingCredentials({ keys, space, store });
+  const hasDelivery = (await store.read('delivery')) !== undefined;
+  const own = await standing();
+  if (hasDelivery && own.length === 0) {
+    const reason = `the delivery credential does not belong to space ${space} of this workspace`;
+    throw new Plane3Error('start.store', { reason, store: storeName(store.identity()) });
+  }
+  const accounts = accountsOf(keys.space);
+  const profiles = standingProfiles({ space, accounts });
+  const asked = { accounts, system: keys.operator.system.publicKey, nowMs: Date.now(), least: DELIVERY_LEAST };
+  for (const name of STANDING) {
+    const claims = own.find((each) => each.name === name)?.claims;
+    const reason = claims && whyStale({ kind: 'found', claims }, profiles[name], asked);
+    if (reason === undefined) continue;
+    await sign([name]);
+    journal.tell('up.minted', { name, reason });
+  }
+}
