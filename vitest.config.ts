@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { groups, patternsOf } from './test/groups.ts';
+import { sharedPool } from './test/support/shared-pool.ts';
 
 const TIMEOUT_MS = 240_000;
 const NODE = ['--conditions=plane3-source', '--preserve-symlinks'];
@@ -24,7 +25,7 @@ const projects = groups
       exclude: all.slice(0, n).flatMap(patternsOf),
       testTimeout: TIMEOUT_MS,
       hookTimeout: TIMEOUT_MS,
-      pool: 'forks' as const,
+      pool: group.shared === true ? sharedPool : 'forks',
       // Node.js loads the modules itself, from the code that it has compiled for `bin/cotal`.
       experimental: { viteModuleRunner: false, nodeLoader: group.mocks === true },
       // Pure tests share a process: to load the same modules for each file anew costs more than most of them. Their garbage
@@ -34,7 +35,7 @@ const projects = groups
         : {
             isolate: group.shared !== true,
             execArgv: NODE,
-            setupFiles: ['test/support/resolve-once.ts'],
+            setupFiles: [`test/support/${group.shared === true ? 'shared-file' : 'resolve-once'}.ts`],
             globalSetup: ['test/support/nats-server.ts', ...(group.bundled ? ['test/support/bundles.ts'] : [])],
             env: group.bundled ? CHEAP_STARTS : {},
           }),
@@ -52,7 +53,10 @@ class LongestFirst extends BaseSequencer {
       const place = longest.findIndex((file) => moduleId.endsWith(`/${file}`));
       return place === -1 ? longest.length : place;
     };
-    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
+    // Vitest keeps a process only if the next file is of the same group, so groups that share go last, each in one piece.
+    const turn = ({ project }: TestSpecification): number =>
+      groups.findIndex(({ name, shared }) => shared === true && name === project.name);
+    return (await super.sort(files)).toSorted((a, b) => turn(a) - turn(b) || rank(a) - rank(b));
   }
 }
 

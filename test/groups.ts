@@ -23,7 +23,7 @@ export interface Group {
   readonly files?: readonly string[];
   /** Its files need no broker and change no global state, so they share a process. */
   readonly pure?: boolean;
-  /** Its files need a broker, but leave no global state behind, so they too share a process. */
+  /** Its files need a broker, and they too share a process: see `support/shared-file.ts`. */
   readonly shared?: boolean;
   /** The commands of `support/from-bundle.cjs` start from a bundle of the same source. */
   readonly bundled?: boolean;
@@ -154,31 +154,37 @@ export const groups: readonly Group[] = [
       'integration/{daemon/stop-handover,provider/link-settings}',
     ],
   },
+  { name: 'model', long: true, bundled: true, files: ['{model,torture}/**/*'] },
   {
-    name: 'services',
-    long: true,
-    bundled: true,
-    shared: true,
-    needs: [programs('git', 'openssl', 'prlimit')],
-    // The two of the reader count the requests of every daemon in their process.
-    files: ['integration/{auth,nats,registry}/*', 'integration/reader/!(addressed|growth)'],
-  },
-  {
-    name: 'integration',
+    // These files measure their process, or change it for good.
+    name: 'alone',
     long: true,
     bundled: true,
     needs: [programs('git', 'openssl', 'prlimit')],
-    files: ['integration/**/*'],
+    files: [
+      'cli/{library/ignored,work/stalled}',
+      'integration/client/{busy-start,poor-line}',
+      'integration/daemon/{cost,history-cost,job-number,job-search,kept-children,lease,neighbours,orphans,request-cost}',
+      'integration/{embedding/*,inspector/tree,manager/process,reader/addressed,reader/growth}',
+    ],
   },
   {
     name: 'cli',
     long: true,
     bundled: true,
+    shared: true,
     needs: [programs('git', 'jq', 'openssl', 'prlimit', 'script', 'python3', 'strace')],
     files: ['{cli,released}/**/*'],
   },
-  { name: 'model', long: true, bundled: true, files: ['{model,torture}/**/*'] },
-  { name: 'provider', long: true, bundled: true, files: ['provider/**/*'] },
+  { name: 'provider', long: true, bundled: true, shared: true, files: ['provider/**/*'] },
+  {
+    name: 'integration',
+    long: true,
+    bundled: true,
+    shared: true,
+    needs: [programs('git', 'openssl', 'prlimit')],
+    files: ['integration/**/*'],
+  },
 ];
 
 export const patternsOf = ({ files = [] }: Group): string[] => files.map((pattern) => `test/${pattern}.test.ts`);

@@ -1,4 +1,7 @@
-/** Codex, Gemini CLI and Claude Code: their packages, the settings that point them at a scripted model, and their wire formats. */
+/**
+ * Codex, Gemini CLI and Claude Code: their packages, the settings that point them at a scripted model, and their wire formats.
+ * Their animations are off, because they redraw the terminal for as long as a turn waits.
+ */
 import type { Wire } from './model.ts';
 
 export interface Application extends Wire {
@@ -12,6 +15,8 @@ export interface Application extends Wire {
   readonly file: string;
   /** @param of `trusted`: a folder that the user has trusted, as a terminal asks to. */
   settings(of: { entry: string | undefined; url: string; trusted?: string }): string;
+  /** Further files of settings for a terminal, by their path below the home. */
+  readonly terminalFiles?: Record<string, object>;
   env(url: string): Record<string, string>;
   /** One unattended turn. */
   readonly turn: string;
@@ -30,6 +35,7 @@ model_provider = "scripted"
 check_for_update_on_startup = false
 analytics.enabled = false
 feedback.enabled = false
+tui.animations = false
 features = { plugins = false, apps = false }
 ${trusted ? `projects."${trusted}".trust_level = "trusted"` : ''}
 [model_providers.scripted]
@@ -84,6 +90,7 @@ export const gemini: Application = {
       model: { ...JSON.parse(entry).model, name: 'gemini-2.5-flash' },
       privacy: { usageStatisticsEnabled: false },
       telemetry: { enabled: false },
+      ui: { showSpinner: false },
       security: { auth: { selectedType: 'gemini-api-key' }, ...(trusted && { folderTrust: { enabled: false } }) },
     }),
   env: (url) => ({ GEMINI_API_KEY: 'none', GOOGLE_GEMINI_BASE_URL: url, GEMINI_CLI_NO_RELAUNCH: 'true' }),
@@ -119,6 +126,7 @@ export const claude: Application = {
       hasCompletedOnboarding: true,
       projects: trusted && { [trusted]: { hasTrustDialogAccepted: true } },
     }),
+  terminalFiles: { '.claude/settings.json': { prefersReducedMotion: true } },
   env: (url) => ({
     ANTHROPIC_BASE_URL: url,
     // The set-up for a gateway, which has no sign-in.

@@ -16,6 +16,9 @@ const SCALED_LEASE = {
   COTAL_DELIVERY_LEASE_FENCE_MS: '8000',
 };
 
+/** No core is free for V8's four threads. The broker's default for its garbage saves memory, but costs processor time. */
+const CHEAP_RUNTIMES = { NODE_OPTIONS: '--v8-pool-size=1', GOGC: '300' };
+
 export class Computer {
   readonly ws = new Workstation();
   readonly home = join(this.ws.folder, 'user');
@@ -40,7 +43,7 @@ export class Computer {
     const programs = folders.map((folder) => join(this.#installed, 'node_modules', folder));
     const PATH = [dirname(COTAL), ...programs, dirname(process.execPath), process.env.PATH].join(':');
     const { COTAL_NATS_SERVER, NODE_COMPILE_CACHE } = process.env;
-    const own = { PATH, HOME: this.home, COTAL_NATS_SERVER, NODE_COMPILE_CACHE, ...SCALED_LEASE };
+    const own = { PATH, HOME: this.home, COTAL_NATS_SERVER, NODE_COMPILE_CACHE, ...SCALED_LEASE, ...CHEAP_RUNTIMES };
     const env = Object.assign(own, ...applications.map((application) => application.env(this.model.url)), more);
     const [program, ...words] = [...this.#island.enter, 'sh', '-ec', `exec </dev/null; ${lines}`];
     return new Promise((resolve) => {

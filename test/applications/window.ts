@@ -53,6 +53,10 @@ export class Window {
       ...{ HOME: this.home, COTAL_HOME: join(computer.home, '.cotal'), LANG: 'C.UTF-8', SHELL: '/bin/sh' },
     };
     this.configure(undefined);
+    for (const [file, settings] of Object.entries(application.terminalFiles ?? {})) {
+      mkdirSync(dirname(join(this.home, file)), { recursive: true });
+      writeFileSync(join(this.home, file), JSON.stringify(settings));
+    }
   }
 
   get settings(): string {

@@ -1,4 +1,6 @@
+import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { supervision } from '../../scripts/diagrams/supervision.ts';
 import { catalogue } from '../../src/machines/catalogue.ts';
 import { drawnTree } from '../support/actor-tree.ts';
 import { untested } from '../support/paths/catalogue.ts';
@@ -34,6 +36,18 @@ it('the diagram of the actor tree shows every machine that runs, with the child 
   expect(
     catalogue.filter(({ name }) => !drawn.some((line) => line.endsWith(` ${name}`))).map(({ name }) => name),
   ).toEqual(['member', 'job']);
+});
+
+it('the tree of actors at the top of src/main.ts is the one that the diagram shows for the daemon', () => {
+  const header = readFileSync('src/main.ts', 'utf8').split('*/')[0];
+  const written = [...header.matchAll(/^ \* {3}([│├└─ ]*)([a-z-]+) {2}/gm)].map(([, lines, name]) => ({
+    name,
+    depth: lines.length / '├─ '.length,
+  }));
+  const rowsOf = ({ name, children = [], isChartOnly }, depth) =>
+    isChartOnly ? [] : [{ name, depth }, ...children.flatMap((child) => rowsOf(child, depth + 1))];
+  const { roots } = supervision.find(({ name }) => name === 'cotal deliver, createDaemon');
+  expect(written).toEqual(roots.flatMap((root) => rowsOf(root, 0)));
 });
 
 it('only the rule for invoked machines handles a stored snapshot, from which an actor would start without its timers', () => {

@@ -14,7 +14,7 @@ import { quickly, testMutant } from '../support/paths/mutation-test.ts';
 import { pathsOverEveryTransition } from '../support/paths/paths.ts';
 import { firstFew } from '../support/paths/suite.ts';
 
-/** A replay waits for nothing, but the largest needs half a minute of processor time, of which a busy machine gives it a tenth. */
+/** A replay waits for nothing, but the largest needs 100 seconds of processor time, of which a busy machine gives it a tenth. */
 const REPLAY_MS = 1_200_000;
 
 /** Their own test files replay all their paths. */

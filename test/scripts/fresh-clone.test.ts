@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commitWorkingTree, pathOfUser } from '../support/installs.ts';
+import { CHEAP_RUNTIMES, commitWorkingTree, ON_LOOPBACK, pathOfUser } from '../support/installs.ts';
 import { filesMatching } from '../support/scan.ts';
 import { toolOf } from '../support/tools.ts';
 
@@ -31,10 +31,10 @@ function freshClone() {
     return stdout;
   };
   beforeAll(() => {
-    // At Go's default, tsc spends a third of its time collecting garbage.
-    Object.assign(env, { PATH: pathOfUser(), NO_COLOR: '1', GOGC: '400' });
+    Object.assign(env, CHEAP_RUNTIMES, { PATH: pathOfUser(), NO_COLOR: '1' });
     execFileSync('git', ['clone', '--quiet', repository, clone]);
     run('npm ci --prefer-offline');
+    Object.assign(env, ON_LOOPBACK);
   }, LONG);
   return { attempt, run, has: (path: string) => existsSync(join(clone, path)) };
 }

@@ -32,9 +32,11 @@ const examples = [...entries].flatMap(([heading, text]) =>
 );
 
 it('the reference of the libraries is up to date (npm run generate -- libraries)', () => {
-  const ran = spawnSync(process.execPath, ['scripts/libraries.ts', '--check'], { encoding: 'utf8' });
+  // At Go's default, tsc spends much of its time collecting garbage.
+  const env = { ...process.env, GOGC: '400' };
+  const ran = spawnSync(process.execPath, ['scripts/libraries.ts', '--check'], { encoding: 'utf8', env });
   expect(ran, ran.stderr).toMatchObject({ status: 0, stdout: '' });
-}, 180_000);
+});
 
 it.each(LIBRARIES)('every value that %s exports has a heading and a summary', async (library) => {
   const names = Object.keys(await import(library));
@@ -103,7 +105,7 @@ it('every example compiles in a project that has installed plane3, and a wrong o
     ),
   );
   expect(errors).toEqual(["wrong: Type 'number' is not assignable to type 'string'."]);
-}, 180_000);
+});
 
 it.each([
   ['GivenRules', withDefaults({})],

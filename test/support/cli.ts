@@ -92,7 +92,7 @@ export function cotalOf(mesh: Mesh, more: { cwd?: string; env?: Readonly<Record<
   };
   return {
     run: async (...args) => {
-      if (!isReused(args) || more.env !== undefined) return start(...args).ended;
+      if (!isReused(args, more.env)) return start(...args).ended;
       const { code, stdout, stderr } = await runReused(args, place());
       return ranOf(args, stdout === '' ? [] : stdout.replace(/\n$/, '').split('\n'), { code, signal: null, stderr });
     },

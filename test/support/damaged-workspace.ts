@@ -23,8 +23,8 @@ export const LANES = 'KV_cotal_lanes_main';
 export const EARLIER_POSTS = 23;
 export const ACL = 'KV_cotal_acl_main';
 
-const origin = new Workstation(ENV, { manager: true });
-export let ws = origin;
+let origin: Workstation;
+export let ws: Workstation;
 let url = '';
 
 export async function cotal(line: string, { code = 0, env = undefined } = {}) {
@@ -97,8 +97,9 @@ export function copyOf(state: 'stopped' | 'crashed'): void {
  * So all have to call them on the same state and with equivalent arguments, and the steps have to leave the mesh stopped.
  */
 export function sharedSteps(steps: (...args) => Promise<void>): (...args) => Promise<void> {
-  const result = join(origin.folder, crypto.randomUUID());
+  const name = crypto.randomUUID();
   return async (...args) => {
+    const result = join(origin.folder, name);
     if (!existsSync(result)) {
       await steps(...args);
       await ws.quiet();
@@ -161,6 +162,8 @@ async function makeOrigin(): Promise<void> {
 }
 
 export function useDamagedWorkspace(): void {
+  origin = new Workstation(ENV, { manager: true });
+  ws = origin;
   beforeAll(makeOrigin, 300_000);
   afterEach(() => ws !== origin && ws.dispose());
   afterAll(() => origin.dispose());

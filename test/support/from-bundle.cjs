@@ -17,6 +17,11 @@ const COMMANDS = [
   'cluster',
   'hosted',
   'history',
+  'answer',
+  'listen',
+  'session',
+  'restore',
+  'skip',
 ];
 const ENTRY = join(__dirname, '../../src/cli/cotal.ts');
 const SHORT = join(__dirname, '../../bin/short.cjs');

@@ -20,6 +20,7 @@ import { connectLasting, connectOnce } from '../../src/services/nats/connection/
 import { provision } from '../../src/services/nats/streams/provision.ts';
 import { selfSigned, type TestCertificate } from './certificate.ts';
 import { type MeshSpace, spaceOf } from './mesh-space.ts';
+import { ownPort } from './own-port.ts';
 import { until } from './until.ts';
 
 export interface MeshOptions extends Partial<LayoutOptions> {
@@ -126,7 +127,7 @@ export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
     await Promise.all([...connections].map(isBack));
   };
 
-  await start(-1);
+  await start(await ownPort());
   for (const [i, each] of open ? [] : spaces.entries()) {
     if (options.provisioned !== false) {
       const connection = await connectOnce(dialOf(provisioners[i], url));

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { greetingOf } from '../../src/services/nats/connection/greeting.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
+import type { RunningNode } from './silent-node.ts';
 import { until } from './until.ts';
 import type { Workstation } from './workstation.ts';
 
@@ -15,16 +16,18 @@ export interface TestNode {
   start(): Promise<void>;
   kill(): Promise<void>;
   signal(signal: NodeJS.Signals): void;
+  running(): RunningNode;
 }
 type NodeFolder = Pick<TestNode, 'name' | 'url' | 'folder'>;
 
 export function nodeAt(node: NodeFolder & { env?: Record<string, string> }): TestNode {
+  const log = join(node.folder, 'log');
   let child: ChildProcess;
   return {
     ...node,
     start: async () => {
       const { path } = await findNatsServer();
-      child = spawn(path, ['-c', 'nats.conf', '-l', join(node.folder, 'log')], {
+      child = spawn(path, ['-c', 'nats.conf', '-l', log], {
         cwd: node.folder,
         env: { ...process.env, ...node.env },
         stdio: 'ignore',
@@ -35,6 +38,7 @@ export function nodeAt(node: NodeFolder & { env?: Record<string, string> }): Tes
       if (child.kill('SIGKILL')) await once(child, 'exit');
     },
     signal: (signal) => void child.kill(signal),
+    running: () => ({ pid: child.pid as number, config: join(node.folder, 'nats.conf'), log }),
   };
 }
 

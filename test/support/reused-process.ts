@@ -7,19 +7,36 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 
-/** Commands that start no process, are not looked for by others, and end by themselves. */
+/** Commands that end by themselves, and that others do not look for. */
 const SHORT =
-  /^(agent|backup|channel|cluster|doctor|down|history|inbox|job|join|leave|members|parked|pending|post|purge|reconcile-gate|repair|replay|restore|skip|status|timer|usage|hosted workspace) /;
+  /^(agent|answer|ask|backup|channel|cluster|doctor|down|history|inbox|inspect|job|join|leave|members|parked|pending|post|purge|reconcile-gate|repair|replay|restore|skip|status|timer|usage|hosted workspace) /;
 
-let idle: ChildProcess[] | undefined;
+const DETACHED = /^up (.* )?--detach /;
+
+/** Other variables may be read only when a process starts. */
+const READ_BY_EACH = /^COTAL_(AS|DELIVERY_\w+|MANAGER_\w+|NATS_SERVER|SPACE|ROOT)$/;
+
+/** Later files in this process find them too. */
+const idle: ChildProcess[] = [];
+let isOn = false;
 
 export function reuseProcess(): void {
-  idle = [];
+  isOn = true;
 }
 
-export const isReused = (words: readonly unknown[]): boolean => idle !== undefined && SHORT.test(`${words.join(' ')} `);
+export function endReuse(): void {
+  isOn = false;
+}
 
-/** It ends with the process of the test file. */
+export const idleProcesses = (): number => idle.length;
+
+/** `env` has the variables that a test sets for this command. */
+export const isReused = (words: readonly unknown[], env: object = {}): boolean =>
+  isOn &&
+  [SHORT, DETACHED].some((pattern) => pattern.test(`${words.join(' ')} `)) &&
+  Object.keys(env).every((name) => READ_BY_EACH.test(name));
+
+/** It ends with this process. */
 const startHost = (): ChildProcess =>
   fork(new URL('command-host.ts', import.meta.url), {
     cwd: tmpdir(),
@@ -28,7 +45,7 @@ const startHost = (): ChildProcess =>
   });
 
 export async function runReused(words: readonly string[], { cwd, env }: { cwd: string; env: NodeJS.ProcessEnv }) {
-  const host = idle?.pop() ?? startHost();
+  const host = idle.pop() ?? startHost();
   const mark = randomUUID();
   const text = { stdout: '', stderr: '' };
   const done = new AbortController();
@@ -47,6 +64,6 @@ export async function runReused(words: readonly string[], { cwd, env }: { cwd: s
   await Promise.race([Promise.all(marked), once(host, 'close', { signal: done.signal })]);
   done.abort();
   const [stdout = '', code] = text.stdout.split(mark);
-  if (code !== undefined) idle?.push(host);
+  if (code !== undefined) idle.push(host);
   return { code: code === undefined ? host.exitCode : Number(code), stdout, stderr: text.stderr.split(mark)[0] ?? '' };
 }

@@ -83,10 +83,9 @@ export class Workstation {
 
   /** Runs `cotal` to its end. `--root` is this workstation's unless the words name one. */
   async run(words: readonly Word[], more: { env?: Record<string, string>; cwd?: string } = {}): Promise<Ran> {
-    // Some variables are read only when a process starts.
-    if (!isReused(words) || more.env !== undefined || this.#cotal !== COTAL)
-      return this.#ended(this.start(words, more));
-    return ranOf(await runReused(this.#line(words, more), { cwd: more.cwd ?? this.folder, env: this.#env }));
+    if (!isReused(words, more.env) || this.#cotal !== COTAL) return this.#ended(this.start(words, more));
+    const place = { cwd: more.cwd ?? this.folder, env: { ...this.#env, ...more.env } };
+    return ranOf(await runReused(this.#line(words, more), place));
   }
 
   /** Runs lines of shell, with `cotal` on PATH, up to the first one that fails. */

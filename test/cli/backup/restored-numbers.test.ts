@@ -157,7 +157,7 @@ beforeAll(async () => {
 it('a worker that repeats its confirmation of a page of chatter removes no post that mentions it', async () => {
   await until(async () => (await now.skipper.pendingCount()).pending === 0, 'the worker does not go on', 120_000);
   expect(kept.runs.toSorted()).toEqual(CHATTER);
-}, 150_000);
+});
 
 it('a page from a position before the restore begins with the first post', async () => {
   const { after } = kept.before.page;
@@ -208,7 +208,7 @@ it('a question that the restore has undone ends as gone, and one that the backup
   expect((await kept.before.question.outcome).facts).toMatchObject({ outcome: 'gone' });
   await now.slow.work(() => 'at last', { limit: 1 });
   expect(textOf(await kept.saved.outcome)).toBe('at last');
-}, 120_000);
+});
 
 it('a worker finds the reply to a job whose confirmation the backup lacks', async () => {
   await now.ann.post({ to: 'replier', text: 'new job' });
@@ -233,7 +233,7 @@ it('a worker that is stopped while its reply waits, just as the daemon is back, 
   expect(run).toHaveBeenCalledTimes(1);
   expect(textsOf(await now.parker.history('to.parker', { from: 'replier' }))).toEqual(['done']);
   await until(async () => (await now.replier.pendingCount()).pending === 0, 'the job is still pending');
-}, 120_000);
+});
 
 it('a key from before a rebuild of CHAT and INBOX removes nothing', async () => {
   const streams = await allStreams();
@@ -247,7 +247,7 @@ it('a key from before a rebuild of CHAT and INBOX removes nothing', async () => 
   }
   await now.peeker.confirmAddressed(pages[0].items);
   expect(textsOf(await now.peeker.addressed())).toEqual(['second']);
-}, 120_000);
+});
 
 it('the daemon takes neither the restore nor the rebuilds for a lost end of INBOX', () => {
   expect(ws.log()).toContain('delivery:');

@@ -16,6 +16,7 @@ import { freeNodePorts } from '../../../src/torture/brokers.ts';
 import { nodeAt, startNodes, type TestNode } from '../../support/nodes.ts';
 import { reuseProcess } from '../../support/reused-process.ts';
 import { Runbook } from '../../support/runbook.ts';
+import { keepSilentRoutes } from '../../support/silent-node.ts';
 import { until } from '../../support/until.ts';
 import { type Ran, Workstation } from '../../support/workstation.ts';
 
@@ -131,6 +132,7 @@ it('under TLS, neither an eviction nor a scan is complete while a node is silent
       servers: new KnownServers(Date.now),
     });
   expect(await sweeper().liveness('local.nobody')).toMatchObject({ liveness: 'gone' });
+  await using _routes = await keepSilentRoutes([nodes[0].running(), nodes[1].running()]);
   nodes[2].signal('SIGSTOP');
   try {
     const [scan, eviction] = await Promise.all([sweeper().liveness('local.nobody'), sweeper().evict(['local.nobody'])]);

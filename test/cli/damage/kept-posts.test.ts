@@ -92,7 +92,7 @@ beforeAll(async () => {
   await cotal('up --detach --port 0 --durability relaxed');
   for (const name of ['alice', ...MEMBERS]) await cotal(`agent add ${name} --read team.> --post team.>`);
   for (const name of MEMBERS) await as(name, (agent) => agent.join(channel));
-}, 120_000);
+});
 afterAll(() => ws.dispose());
 
 it.each(['DLV_main', INBOX])(

@@ -4,8 +4,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
 import { joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
 import { connectAsAnybody } from '../../support/lease-history.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 import { RunningMesh } from '../../support/running-mesh.ts';
 import { until } from '../../support/until.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 const restarted = new RunningMesh();

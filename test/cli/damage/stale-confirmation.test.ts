@@ -84,7 +84,7 @@ it('a confirmation from before a restore leaves the new post that has its number
 
   const left = await Promise.all(names.map(async (name) => pendingOf(await mesh.connect(added[name]))));
   expect(left).toEqual([['new'], ['new'], ['new', 'next']]);
-}, 180_000);
+});
 
 it('a confirmation from before a restart counts without a daemon, also for a post that came from a backup', async () => {
   const added = await members('restored', 'fresh');
@@ -105,4 +105,4 @@ it('a confirmation from before a restart counts without a daemon, also for a pos
   for (const post of held) expect(await confirmed(post)).toBe('confirmed');
   await up();
   for (const each of Object.values(added)) expect(await pendingOf(await mesh.connect(each))).toEqual([]);
-}, 180_000);
+});

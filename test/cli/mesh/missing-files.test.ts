@@ -29,7 +29,7 @@ beforeAll(async () => {
   await cotal('join team.a --as bob');
   await cotal('post team.a kept --as alice');
   await cotal('down');
-}, 120_000);
+});
 afterAll(() => ws.dispose());
 
 it.each([

@@ -81,7 +81,7 @@ beforeAll(async () => {
   // This start has no bundle, like a user's: it loads the source of a checkout that the service may not write.
   const fromSource = { env: { ...service.env, NODE_OPTIONS: '' } };
   await ran(0, fromSource, 'up', '--detach', '--port', '0', '--tls', '--durability', 'relaxed');
-}, 180_000);
+});
 afterAll(async () => {
   await ws.dispose();
   await tools.dispose();

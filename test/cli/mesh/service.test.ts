@@ -76,7 +76,7 @@ beforeAll(async () => {
   await ok(['agent', 'add', 'bob', '--read', 'jobs', '--post', 'jobs']);
   await ok(['agent', 'add', 'alice', '--read', 'jobs', '--post', 'jobs']);
   await ok(['join', 'jobs', '--as', 'bob']);
-}, 180_000);
+});
 afterAll(() => ws.dispose());
 
 it('commands with another home find the broker by the workspace alone', LONG, async () => {

@@ -59,7 +59,8 @@ async function expectStopOn(signal: NodeJS.Signals, up: Running): Promise<void> 
 
 describe('cotal up', () => {
   it('cotal up --detach starts a healthy mesh that a second cotal up reuses and cotal down stops completely', async () => {
-    const first = await ws.run([...UP, '--detach', '--json']);
+    // The mesh has to outlive a real exit, so this is not for the reused process.
+    const first = await ws.shell('cotal up --port 0 --detach --json --no-manager');
     expect(first.code, first.stderr).toBe(0);
     const { broker, delivery, healthy } = first.json<{
       healthy: boolean;

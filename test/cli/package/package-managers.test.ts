@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { commitWorkingTree, pathOfUser } from '../../support/installs.ts';
+import { CHEAP_RUNTIMES, commitWorkingTree, ON_LOOPBACK, pathOfUser } from '../../support/installs.ts';
 import { Workstation } from '../../support/workstation.ts';
 
 const TOOLS = ['pnpm@10.34.11', '@yarnpkg/cli-dist@4.19.0', 'vitest@5.1.2', 'jsdom@31.3.0', 'happy-dom@21.0.4'];
@@ -17,8 +17,7 @@ const stations: Workstation[] = [];
 const tool = (name: string) => join(folder, 'tools/node_modules/.bin', name);
 const settings = {
   PATH: [tool(''), pathOfUser()].join(delimiter),
-  // At Go's default, tsc spends a third of its time collecting garbage.
-  GOGC: '400',
+  ...CHEAP_RUNTIMES,
   // Beside four other test files, a daemon in Yarn's default layout can take longer than the usual 20 s to start.
   COTAL_DELIVERY_LAUNCH_PATIENCE_MS: '90000',
   npm_config_store_dir: join(folder, 'store'),
@@ -33,7 +32,11 @@ const settings = {
 function run(cwd: string, program: string, ...words: string[]) {
   // Those of `npm test` would tell the other package managers about this checkout.
   const own = Object.entries(process.env).filter(([name]) => !/^npm_(?!config_(registry|cache)$)/.test(name));
-  const env = { ...Object.fromEntries(own), ...settings };
+  const env = {
+    ...Object.fromEntries(own),
+    ...settings,
+    ...(['install', 'add'].includes(words[0]) ? {} : ON_LOOPBACK),
+  };
   // pnpm, Yarn and Vitest report a failure on stdout.
   return promisify(execFile)(program, words, { cwd, env }).catch((error) => {
     error.message += error.stdout;
@@ -90,7 +93,7 @@ afterAll(async () => {
 /** Uses the libraries and the command of the project in `cwd`, through its package manager. */
 async function worksWith(manager: string, cwd: string) {
   expect((await run(cwd, manager, 'exec', 'node', 'main.js')).stdout).toBe('2\n');
-  const ws = new Workstation(settings, { manager: true, cotal: tool(manager) });
+  const ws = new Workstation({ ...settings, ...ON_LOOPBACK }, { manager: true, cotal: tool(manager) });
   stations.push(ws);
   const cotal = (words: string) => `${manager} cotal --root ${ws.root} ${words}`;
   const began = await ws.shell(
@@ -120,11 +123,15 @@ async function worksWith(manager: string, cwd: string) {
 
 it.concurrent('pnpm installs it from git', () => worksWith('pnpm', join(folder, 'pnpm')), INSTALL_MS);
 
+/** One install at a time, so that the second finds the libraries in Yarn's cache. */
+let lastInstall: Promise<unknown> = Promise.resolve();
+
 it.concurrent.each(['pnp', 'node-modules'])(
   'Yarn installs its tarball with the layout %s',
   async (layout) => {
     const cwd = project(layout, { '.yarnrc.yml': `nodeLinker: ${layout}\n`, 'yarn.lock': '', 'main.js': PROGRAM });
-    await run(cwd, 'yarn', 'add', tarball);
+    lastInstall = Promise.allSettled([lastInstall]).then(() => run(cwd, 'yarn', 'add', tarball));
+    await lastInstall;
     await worksWith('yarn', cwd);
   },
   INSTALL_MS,

@@ -11,10 +11,11 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createTestHarness } from 'wrangler';
 import { addAgent, openWorkstation } from '../../../src/manager/embed.ts';
+import { WRANGLER_ENV } from '../../provider/support/wrangler.ts';
 import { SURFACE, samplePath } from '../../released/samples.ts';
 import { CHROMIUM_MS, openChromium } from '../../support/chromium.ts';
 import { inOneShell, withoutSourceTree } from '../../support/examples.ts';
-import { commitWorkingTree, pathOfUser } from '../../support/installs.ts';
+import { CHEAP_RUNTIMES, commitWorkingTree, ON_LOOPBACK, pathOfUser } from '../../support/installs.ts';
 import { AS_NODE_24 } from '../../support/old-node.ts';
 import { deployAndCrash } from '../../support/service.ts';
 import { install, STAND_IN, startLine } from '../../support/sessions.ts';
@@ -59,13 +60,13 @@ beforeAll(() => {
     ],
     {
       cwd: folder,
-      // At Go's default, tsc spends a third of its time collecting garbage.
-      env: { ...process.env, GOGC: '400', PATH: pathOfUser() },
+      env: { ...process.env, ...CHEAP_RUNTIMES, PATH: pathOfUser() },
       stdio: 'pipe',
     },
   );
-  // All else stays on loopback, so no start has to read the machine's extra certificates.
-  vi.stubEnv('NODE_EXTRA_CA_CERTS', undefined);
+  for (const [name, value] of Object.entries({ ...CHEAP_RUNTIMES, ...ON_LOOPBACK, ...WRANGLER_ENV })) {
+    vi.stubEnv(name, value);
+  }
 }, 600_000);
 
 const installedStation = () => new Workstation({}, { manager: true, cotal });
@@ -74,7 +75,14 @@ beforeEach(() => {
   ws = installedStation();
 });
 afterEach(() => ws.dispose());
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => {
+  vi.unstubAllEnvs();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** With several checkers, each would infer the same types again. */
+const tscOver = (...words: string[]) =>
+  spawnSync('tsc', ['--singleThreaded', ...words], { cwd: folder, encoding: 'utf8' });
 
 /** Starts one of our examples as a program that has the package among its dependencies. */
 function example(name: string, ...args: string[]) {
@@ -231,10 +239,7 @@ it('a project with an XState of its own strictly compiles and runs the example m
   writeFileSync(join(folder, 'machine.mts'), manualExample('bindManager'));
   const options = ['--strict', '--exactOptionalPropertyTypes', '--skipLibCheck', '--module', 'nodenext'];
   const types = ['--types', 'node', '--typeRoots', join(home, 'node_modules', '@types')];
-  const tsc = spawnSync('tsc', [...options, ...types, 'manager.mts', 'two-spaces.mts', 'machine.mts'], {
-    cwd: folder,
-    encoding: 'utf8',
-  });
+  const tsc = tscOver(...options, ...types, 'manager.mts', 'two-spaces.mts', 'machine.mts');
   expect([tsc.status, tsc.stdout]).toEqual([0, '']);
 
   const up = await ws.run(['up', '--port', 0, '--detach', '--no-delivery', '--no-manager', '--json']);
@@ -271,7 +276,7 @@ it('a program of the last release still runs with the installed package', async 
 function typeCheck(...files: string[]) {
   const options = ['--strict', '--skipLibCheck', '--verbatimModuleSyntax', '--module', 'nodenext', '--types', 'node'];
   const typeRoots = ['--typeRoots', join(home, 'node_modules', '@types')];
-  return spawnSync('tsc', [...options, ...typeRoots, ...files], { cwd: folder, encoding: 'utf8' });
+  return tscOver(...options, ...typeRoots, ...files);
 }
 
 it('the installed package has every export, type and method of the last release, and its program compiles', () => {
@@ -373,7 +378,6 @@ it('cotal hosted serve still adds agents after refusing a duplicate name', async
 });
 
 it('cotal hosted init writes a Cloudflare Workers project that builds, serves the API, and deletes old acknowledged posts', async () => {
-  Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' });
   const root = join(ws.folder, 'project');
   const configPath = join(root, 'wrangler.jsonc');
   expect((await ws.run(['hosted', 'init', root])).code).toBe(0);

@@ -5,6 +5,9 @@ import { cotalOf } from '../../support/cli.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
 import { applicationsOf } from '../../support/mcp.ts';
 import { startMesh } from '../../support/mesh.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
+
+reuseProcess();
 
 it('an empty inbox says that the daemon is behind, on stderr and in the note of MCP', async () => {
   const mesh = await startMesh();

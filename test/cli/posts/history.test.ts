@@ -139,7 +139,7 @@ it('--follow ends when its agent is retired', async () => {
   await ws.run(['agent', 'retire', 'leaver']);
   expect(await follower.ended).toMatchObject({ code: 1 });
   expect(follower.stderr()).toMatch(/✗ .*no credential/);
-}, 120_000);
+});
 
 it('--follow misses and repeats nothing across a restart, nor when a restored store uses its numbers again', async () => {
   await mesh.add('fan');

@@ -39,7 +39,7 @@ it('cotal mcp refuses huge arguments briefly, and keeps serving with a heap of 2
   }
   const { result } = JSON.parse(await call('post', `${post},"mention":${list(1_000, '"model"')}`));
   expect(result.structuredContent).toMatchObject({ duplicate: false });
-}, 120_000);
+});
 
 it('errors and remarks show the start and the end of a huge name or id, and no command with a part of it', async () => {
   for (const name of ['asker', 'away']) {

@@ -16,7 +16,7 @@ const BODY = 'nobody but bob reads this body';
 afterAll(async () => {
   await ws.run(['down']);
   await ws.dispose();
-}, 60_000);
+});
 
 const SECRETS = [/S[ANOUC][A-Z2-7]{56}/g, /eyJ[\w-]+\.[\w-]+\.[\w-]+/g];
 const files = (): string[] =>
@@ -102,7 +102,7 @@ it('no seed, JWT or post body appears in any log, recording, inspector frame, me
     ...(text.includes(BODY) ? [`${where}: the body of a post`] : []),
   ]);
   expect(told).toEqual([]);
-}, 180_000);
+});
 
 /** The line that says where the metrics are. */
 const metricsLine = (daemon: Running): string =>

@@ -12,8 +12,11 @@ import { withStorage } from '../../../src/services/storage/storage-connection.ts
 import { StoreLimit } from '../../../src/services/storage/store-limit.ts';
 import { writerBacklog } from '../../../src/services/storage/store-size.ts';
 import { firstWords, upTo } from '../../support/flood.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 import { RunningMesh } from '../../support/running-mesh.ts';
 import { until } from '../../support/until.ts';
+
+reuseProcess();
 
 const LIMIT = 4 * MIB;
 const mesh = new RunningMesh(['--max-store', '4M']);

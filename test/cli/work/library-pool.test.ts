@@ -8,8 +8,11 @@ import { addAgent, type IssuedAgent } from '../../../src/manager/embed.ts';
 import { spaceKeys } from '../../../src/services/local/keys/auth-store.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { connectAsAnybody } from '../../support/lease-history.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 import { RunningMesh } from '../../support/running-mesh.ts';
 import { until } from '../../support/until.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 const agents: Record<string, IssuedAgent> = {};

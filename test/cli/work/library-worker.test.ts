@@ -8,10 +8,13 @@ import { Daemon } from '../../../src/client/daemon.ts';
 import { addAgent, openWorkstation } from '../../../src/manager/embed.ts';
 import { joinDurably, untilHandedOff } from '../../support/agents.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 import { RunningMesh } from '../../support/running-mesh.ts';
 import { flipBit } from '../../support/store-files.ts';
 import { hasPending } from '../../support/teams.ts';
 import { until } from '../../support/until.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 const echo = ({ message }) => textOf(message);
@@ -388,7 +391,7 @@ it('a cancel right after a restart withdraws a job that was taken while no daemo
   await Promise.all([worker.close(), working]);
   expect(handler.mock.lastCall[0].signal.reason.code).toBe('work.withdrawn');
   expect(onOutcome.mock.lastCall[0].outcome).toBe('withdrawn');
-}, 180_000);
+});
 
 it('a mend of DLV stops a running handler, which keeps its own jobs and answers; a later cancel withdraws', async () => {
   const { work, boss, clerk, to, answer, fates, stop } = await office(['mended-job']);
@@ -419,4 +422,4 @@ it('a mend of DLV stops a running handler, which keeps its own jobs and answers;
   expect(fates()).toEqual(['mended-job returned', 'mended-job confirmed', 'later withdrawn']);
   stop.abort();
   await working;
-}, 180_000);
+});

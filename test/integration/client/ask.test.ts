@@ -8,7 +8,10 @@ import { agentCredsPath } from '../../../src/services/local/keys/mint.ts';
 import { SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../../src/services/local/workspace/files.ts';
 import { connectAsAccount, fixtureOfEachTest, joinDurably, untilHandedOff } from '../../support/agents.ts';
 import { cotalOf } from '../../support/cli.ts';
+import { reuseProcess } from '../../support/reused-process.ts';
 import { until } from '../../support/until.ts';
+
+reuseProcess();
 
 const fixture = fixtureOfEachTest();
 const channel = 'team.ask';

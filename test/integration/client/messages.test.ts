@@ -46,7 +46,7 @@ it('an idle reader sends one report a beat, which also announces its read and sh
     () => bob.standings(),
     60_000,
   );
-}, 180_000);
+});
 
 it('a reader whose copy is late at the daemon asks once whether it will come, and keeps its pull', async () => {
   const { alice, bob, way, next, untilSent } = await waitingReader();

@@ -18,7 +18,7 @@ beforeAll(async () => {
   const [first = '', ...besides] = NAMES;
   mesh = await startMesh({ space: first, besides });
   for (const each of spaces()) daemons.set(each.space, await startInProcess(each));
-}, 120_000);
+});
 afterAll(async () => {
   await Promise.all([...daemons.values()].map((each) => each.stop()));
   await mesh?.dispose();

@@ -6,10 +6,13 @@ import { expect, it, onTestFinished } from 'vitest';
 import { accountOf } from '../../../src/domain/auth/claims.ts';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
 import { readCreds } from '../../../src/services/credential.ts';
+import { NODE_CONFIG } from '../../../src/services/local/broker/node-folders.ts';
 import { credsPath } from '../../../src/services/local/keys/mint.ts';
+import { brokerFolder } from '../../../src/services/local/workspace/workspace.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { readSubscribers, type SubscribersRead } from '../../../src/services/nats/system/subscribers.ts';
 import { SPACE, TortureMesh } from '../../../src/torture/mesh.ts';
+import { keepSilentRoutes } from '../../support/silent-node.ts';
 import { until } from '../../support/until.ts';
 
 /** A cluster elects its leaders for as long as a busy machine lets it. */
@@ -41,6 +44,10 @@ it('listing a cluster’s subscribers reports "incomplete" while one server is f
   const isRead = async () => (await look()).kind === 'read';
   await until(isRead, () => JSON.stringify(last), PATIENCE_MS);
 
+  const others = fixture.brokers.servers
+    .filter((server) => server !== silent)
+    .map(({ pid, root }) => ({ pid, config: join(brokerFolder(root), NODE_CONFIG), log: join(root, 'broker.log') }));
+  await using _routes = await keepSilentRoutes(others);
   silent.signal('SIGSTOP');
   await until(
     async () => (await look()).kind === 'incomplete',

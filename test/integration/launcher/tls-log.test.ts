@@ -17,4 +17,4 @@ it('a manager’s start, and checks of greeting and certificate, leave no error 
   const log = readFileSync(logPath({ root: ws.root, space: 'main', what: 'broker' }), 'utf8');
   expect(log).toContain('Server is ready');
   expect(log.match(/.*\[ERR\].*TLS.*/g)).toBeNull();
-}, 120_000);
+});

@@ -62,7 +62,7 @@ it('names none on a cluster', async () => {
   const space = cluster.at('broker.1');
   await space.addAgent({ name: 'alice' });
   expect(await listed(space)).toEqual(new Set());
-}, 120_000);
+});
 
 it.each(['answers', 'fails'])('status finds the lost consumer, and no other, if the list %s', async (list) => {
   const add = async (name: string) => {

@@ -30,7 +30,7 @@ const open: NatsConnection[] = [];
 
 beforeAll(async () => {
   cluster = await startCluster();
-}, 120_000);
+});
 afterAll(async () => {
   for (const connection of open) await connection.close();
   await cluster.dispose();

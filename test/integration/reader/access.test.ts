@@ -187,6 +187,7 @@ const WITHOUT_CONTENT = {
   checkQuestion: () => ({ from: 'sender', id: CHILD }),
   reloadCreds: ({ fingerprint }) => ({ expected: fingerprint }),
   reloadStoreIdentity: () => ({ challenge: 'c'.repeat(16) }),
+  describeCredentials: none,
   principalLiveness: ({ principal }) => ({ principal }),
   reauthorize: ({ principal, lifecycleUid }) => ({ principal, lifecycleUid }),
   channelSeen: ({ channel }) => ({ channel, revision: 0 }),

@@ -1,4 +1,4 @@
-import type { AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
+import type { AnyTransitionDefinition } from 'xstate';
 import type { SampleEvent } from './events.ts';
 import type { StateGraph } from './graph.ts';
 import { type Edge, type State, stateOf } from './model.ts';
@@ -9,9 +9,9 @@ import { eventName, isInert, pathOf, transitionName } from './structure.ts';
 /** The checks of a state graph. Each returns a list of faults, which a test expects to be empty. */
 
 /** The faults that a change of the chart can cause. Any of them kills a mutant. */
-export function* faultsOf(graph: StateGraph): Generator<string> {
+export function* faultsOf(graph: StateGraph, invariants = graph.samples.invariants): Generator<string> {
   for (const check of [exceededLimit, crashes, unreachable, deadEnds]) yield* check(graph);
-  for (const invariant of graph.samples.invariants) yield* violations(graph, invariant);
+  yield* violations(graph, ...invariants);
 }
 
 const matches = (descriptor: string, type: string): boolean =>
@@ -50,12 +50,13 @@ export function missingSamples({ simulator, structure, samples, sampleEvents, ed
 
 /** Every declared state is reached, every declared transition is taken. */
 export function unreachable({ structure, initial, edges, states, samples }: StateGraph): string[] {
-  const reached = new Set(states.flatMap(({ snapshot }) => snapshot._nodes.map(pathOf)));
+  const entered = new Set(states.flatMap(({ snapshot }) => snapshot._nodes));
   const taken = new Set<AnyTransitionDefinition>();
   for (const { macrostep } of [...initial, ...edges]) {
-    for (const path of macrostep.through) reached.add(path);
+    for (const node of macrostep.through) entered.add(node);
     for (const transition of macrostep.taken) taken.add(transition);
   }
+  const reached = new Set(entered.values().map(pathOf));
   const excused = samples.untaken ?? {};
   return [
     ...structure.states.filter((state) => !reached.has(state)).map((state) => `the state ${state} is never reached`),
@@ -95,20 +96,26 @@ export function describeState({ snapshot, abstractContext }: State): string {
   return `${leaves.join(' + ')}${remembered.length === 0 ? '' : ` (${remembered.join(' ')})`}`;
 }
 
-/** Checks an invariant on every edge and every initial step. One that applies to none of them is a fault too. */
-export function violations(graph: StateGraph, invariant: StateGraph['samples']['invariants'][number]): string[] {
-  const faults: string[] = [];
-  let exercised = 0;
+/**
+ * Checks invariants on every edge and every initial step. One that applies to none of them is a fault too.
+ * All are asked about one edge before the next, since fetching an edge from memory takes longer than asking.
+ */
+export function violations(graph: StateGraph, ...invariants: StateGraph['samples']['invariants']): string[] {
+  const results = invariants.map((invariant) => ({ invariant, isExercised: false, faults: [] as string[] }));
   const ask = (step: Edge['step'], at: () => string) => {
-    if (!invariant.when(step)) return;
-    exercised += 1;
-    const verdict = invariant.holds(step);
-    if (verdict !== true) faults.push(`${invariant.clause} ${invariant.says}: ${verdict}\n    at ${at()}`);
+    for (const result of results) {
+      const { clause, says, when, holds } = result.invariant;
+      if (!when(step)) continue;
+      result.isExercised = true;
+      const verdict = holds(step);
+      if (verdict !== true) result.faults.push(`${clause} ${says}: ${verdict}\n    at ${at()}`);
+    }
   };
   for (const { input, step, state } of graph.initial) ask(step, () => `[${input}] the start → ${describeState(state)}`);
   for (const edge of graph.edges) ask(edge.step, () => describeEdge(edge));
-  if (exercised === 0) faults.push(`${invariant.clause} ${invariant.says}: never exercised`);
-  return faults;
+  return results.flatMap(({ invariant: { clause, says }, isExercised, faults }) =>
+    isExercised ? faults : [`${clause} ${says}: never exercised`],
+  );
 }
 
 /** From every state a final or serving state can be reached, and no state waits for what cannot come. */
@@ -174,7 +181,7 @@ export function crashes({ initial, edges }: StateGraph): string[] {
 export function sendsToEndedChildren({ edges }: StateGraph): string[] {
   const faults = new Set<string>();
   for (const { from, sample, macrostep } of edges) {
-    if (!isEnabled(from.pending, sample.event)) continue;
+    if (macrostep.effects.length === 0 || !isEnabled(from.pending, sample.event)) continue;
     const isOver = (id: string) => id in from.snapshot.children && !from.pending.children.has(id);
     for (const effect of macrostep.effects) {
       if (effect.kind !== 'send' || !isOver(effect.to)) continue;
@@ -195,16 +202,9 @@ const comparing = { depth: 3, snapshots: 1_500 };
 
 /** The state that a sample leads to: it is known for the snapshots that the traversal went on from. */
 function stepsOver(graph: StateGraph): (from: State, sample: SampleEvent) => State {
-  const known = new Map<AnyMachineSnapshot, Map<SampleEvent, State>>();
-  const from = (snapshot: AnyMachineSnapshot) => {
-    const steps = known.get(snapshot) ?? new Map<SampleEvent, State>();
-    known.set(snapshot, steps);
-    return steps;
-  };
-  for (const { from: state, sample, to } of graph.edges) from(state.snapshot).set(sample, to);
+  const explored = new Set(graph.edges.map(({ from }) => from));
   return (state, sample) => {
-    const there = known.get(state.snapshot)?.get(sample);
-    if (there !== undefined) return there;
+    if (explored.has(state)) return graph.edgeOf(state.snapshot, sample.event).to;
     const { after } = graph.simulator.step(state.snapshot, sample.event);
     return after === state.snapshot ? state : stateOf(graph, after);
   };
@@ -218,11 +218,14 @@ export function unsoundAbstraction(graph: StateGraph): string[] {
   const { edges, states, sampleEvents } = graph;
   const stepOver = stepsOver(graph);
   const chosen = new Map(states.map((state) => [state.key, state]));
+  const offered = new Set<State>();
   const seen = new Set<string>();
   const waiting: { state: State; depth: number }[] = [];
   const pairOf = ({ key, snapshot }: State) => `${key}\n${JSON.stringify(snapshot.context)}`;
   const compare = (state: State, depth: number) => {
     if (state.snapshot.status !== 'active' || depth > comparing.depth || waiting.length >= comparing.snapshots) return;
+    if (offered.has(state)) return;
+    offered.add(state);
     const pair = pairOf(state);
     if (!seen.has(pair)) waiting.push({ state, depth });
     seen.add(pair);

@@ -67,6 +67,7 @@ type Children = Readonly<Record<string, AnyActorRef | undefined>>;
 
 /** Children spawned from within an `assign` ask for no action: they are found by comparing the children. */
 export function spawnedSilently(before: Children, after: Children, seen: readonly Effect[]): Effect[] {
+  if (after === before) return [];
   const started = new Set(seen.flatMap((effect) => (effect.kind === 'start' ? [effect.id] : [])));
   return Object.entries(after).flatMap(([id, child]) =>
     child === undefined || child === before[id] || started.has(id)

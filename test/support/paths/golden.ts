@@ -7,6 +7,7 @@ import type { Effect } from './effects.ts';
 import { brief, briefEvent, type SampleEvent } from './events.ts';
 import type { StateGraph } from './graph.ts';
 import { type Edge, hasEffect, type State } from './model.ts';
+import { oncePer } from './once.ts';
 import { eventName, pathOf } from './structure.ts';
 
 /**
@@ -17,12 +18,15 @@ import { eventName, pathOf } from './structure.ts';
 const code = (text: string): string => `\`${text.replaceAll('|', '\\|')}\``;
 
 /** Leaves of the active states: `Held.Ready.Serving.Resting`, or several joined where states are parallel. */
-const leavesOf = (snapshot: AnyMachineSnapshot): string =>
-  snapshot._nodes
+const leavesOf = (snapshot: AnyMachineSnapshot): string => leavesAmong(snapshot._nodes);
+
+const leavesAmong = oncePer((nodes: AnyMachineSnapshot['_nodes']): string =>
+  nodes
     .filter((node) => Object.keys(node.states).length === 0)
     .map((node) => pathOf(node) || node.id)
     .sort()
-    .join(' + ');
+    .join(' + '),
+);
 
 type Context = Readonly<Record<string, unknown>>;
 
@@ -80,12 +84,13 @@ interface Reading extends Pick<Known, 'child' | 'hasLength'> {
 }
 
 /** What follows, without what is kept: edges with the same end share a row. */
-function endOf(edge: Edge, { begun, ...reading }: Reading): readonly [to: string, effects: string] {
+function endOf(edge: Edge, { begun, child, hasLength }: Reading): readonly [to: string, effects: string] {
   if (!hasEffect(edge)) return ['(ignored)', ''];
   const { after, effects } = edge.macrostep;
+  const known = { child, hasLength, begun: begun(edge.input), now: after.context };
   const texts = effects
     .filter((effect) => effect.kind !== 'stop' || (effect.id !== edge.sample.child && after.status === 'active'))
-    .flatMap((effect) => effectText(effect, { ...reading, begun: begun(edge.input), now: after.context }) ?? []);
+    .flatMap((effect) => effectText(effect, known) ?? []);
   const stays = leavesOf(after) === leavesOf(edge.from.snapshot);
   return [stays ? '·' : leavesOf(after), texts.map(code).join(' ')];
 }
@@ -95,8 +100,9 @@ function keptBy(edges: readonly Edge[]): string {
   const kept = new Map<string, Set<string>>();
   for (const { macrostep } of edges) {
     const then = (macrostep.before?.context ?? {}) as Context;
+    if (macrostep.after.context === then) continue;
     for (const [key, value] of Object.entries(macrostep.after.context as Context)) {
-      if (isDeepStrictEqual(then[key], value)) continue;
+      if (Object.is(then[key], value) || isDeepStrictEqual(then[key], value)) continue;
       kept.set(key, (kept.get(key) ?? new Set()).add(brief(value)));
     }
   }
@@ -123,17 +129,19 @@ function rowsOf(edges: readonly Edge[], reading: Reading): Map<SampleEvent, read
   return rows;
 }
 
+const abstractText = oncePer(({ abstractContext }: State) => JSON.stringify(abstractContext));
+
 /** The different abstract contexts of these edges' sources. */
 const abstractContextsOf = (edges: readonly Edge[]): AbstractContext[] => [
-  ...new Map(edges.map(({ from }) => [JSON.stringify(from.abstractContext), from.abstractContext])).values(),
+  ...new Map(edges.map(({ from }) => [abstractText(from), from.abstractContext])).values(),
 ];
 
 /** What the state ignores: by type where no payload makes a difference. */
 function ignoredIn(edges: readonly Edge[]): string[] {
   const sent = edges.filter(({ sample }) => sample.by === 'event');
-  const wanted = sent.filter(hasEffect).map(({ sample }) => sample);
-  const types = new Set(wanted.map(({ event }) => event.type));
-  const sampleEvents = sent.map(({ sample }) => sample).filter((sample) => !wanted.includes(sample));
+  const wanted = new Set(sent.filter(hasEffect).map(({ sample }) => sample));
+  const types = new Set(wanted.values().map(({ event }) => event.type));
+  const sampleEvents = [...new Set(sent.map(({ sample }) => sample)).difference(wanted)];
   return [...new Set(sampleEvents.map(({ label, event }) => (types.has(event.type) ? label : event.type)))];
 }
 

@@ -1,4 +1,4 @@
-import { adjacencyMapToArray, getAdjacencyMap, getShortestPaths, type StatePath } from '@xstate/graph';
+import { getShortestPaths, type StatePath } from '@xstate/graph';
 import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { createModel, type Edge, type Initial, type Model, type Observer, type State } from './model.ts';
 import type { AnySamples } from './samples.ts';
@@ -10,7 +10,7 @@ export type Path = StatePath<AnyMachineSnapshot, AnyEventObject>;
 export interface Traversal {
   /** From `getShortestPaths`. */
   readonly shortestPaths: readonly Path[];
-  /** From `getAdjacencyMap`, as an array. */
+  /** Every event in every active state, in the order of `getAdjacencyMap`. */
   readonly transitions: readonly { readonly state: AnyMachineSnapshot; readonly event: AnyEventObject }[];
 }
 
@@ -52,22 +52,40 @@ export function graphOf(model: Model, traversals: Readonly<Record<string, Traver
 
 export const DEFAULT_LIMIT = 200_000;
 
+class LimitHit extends Error {}
+
+/**
+ * Tries every event in every state, but gives the library only the events that lead to a new state. It queues each event
+ * that it gets, and the time to empty its queue grows with the square of the length.
+ */
 function traverse(model: Model, input: string): Traversal | undefined {
-  const options = {
-    fromState: model.initialSnapshot(input),
-    events: model.events,
-    serializeState: model.serializeState,
-    serializeEvent: model.serializeEvent,
-    stopWhen: (snapshot: AnyMachineSnapshot) => snapshot.status !== 'active',
-    limit: model.samples.limit ?? DEFAULT_LIMIT,
+  const { events, edgeOf, serializeState, serializeEvent } = model;
+  const limit = model.samples.limit ?? DEFAULT_LIMIT;
+  const fromState = model.initialSnapshot(input);
+  const found = new Set([serializeState(fromState)]);
+  const transitions: Traversal['transitions'][number][] = [];
+  const eventsToNewStates = (state: AnyMachineSnapshot): AnyEventObject[] => {
+    const leading: AnyEventObject[] = [];
+    for (const event of events) {
+      if (transitions.push({ state, event }) > limit) throw new LimitHit();
+      const { key } = edgeOf(state, event).to;
+      if (found.has(key)) continue;
+      found.add(key);
+      leading.push(event);
+    }
+    return leading;
   };
   try {
-    return {
-      transitions: adjacencyMapToArray(getAdjacencyMap(model.logic, options)),
-      shortestPaths: getShortestPaths(model.logic, options),
-    };
+    const shortestPaths = getShortestPaths(model.logic, {
+      fromState,
+      events: eventsToNewStates,
+      serializeState,
+      serializeEvent,
+      stopWhen: (snapshot) => snapshot.status !== 'active',
+    });
+    return { transitions, shortestPaths };
   } catch (error) {
-    if (error instanceof Error && error.message === 'Traversal limit exceeded') return undefined;
+    if (error instanceof LimitHit) return undefined;
     throw error;
   }
 }

@@ -12,6 +12,8 @@ import { type AskedAction, effectOf, spawnedSilently } from './effects.ts';
 import type { SampleEvent } from './events.ts';
 import type { Path } from './graph.ts';
 import type { Model } from './model.ts';
+import { oncePer } from './once.ts';
+import { Prefix } from './prefix.ts';
 import type { Macrostep } from './simulator.ts';
 import { noStubs, type StubCommand, stubLogic } from './stub.ts';
 
@@ -49,14 +51,13 @@ const isAfter = (timer: string): boolean => timer.startsWith('xstate.after.');
 const json = (value: unknown): string =>
   JSON.stringify(value, (_key, field: unknown) => (field instanceof Error ? `Error: ${field.message}` : field)) ?? '';
 
-/** The traces at whose end a live actor has agreed with the model, so that a prefix of many paths is compared once. */
-const agreedTraces = new WeakMap<Model, Set<string>>();
+/** Marks the traces at whose end a live actor has agreed with the model, so that a prefix of many paths is compared once. */
+const agreedTraces = oncePer((_model: Model) => new Prefix());
 
 /** Starts the model's machine with the input of this name. */
 export function startActor(model: Model, input: string): LiveActor {
   const { simulator, samples } = model;
-  const agreed = agreedTraces.get(model) ?? new Set<string>();
-  agreedTraces.set(model, agreed);
+  let prefix = agreedTraces(model).followedBy(input);
   const stubs = noStubs();
   simulator.stubs = stubs;
   const clock = new PathClock();
@@ -65,23 +66,14 @@ export function startActor(model: Model, input: string): LiveActor {
   const parent: AnyActorRef = createActor(parentLogic(received), { clock });
   clock.serve(parent.system);
   const actor = createActor(simulator.machine, { parent, input: samples.inputs[input], id: simulator.machine.id });
-  parent.system.inspect((event) => {
-    if (event.type === '@xstate.action' && event.actorRef === actor) asked.push(event.action);
-  });
-  parent.start();
-  for (const systemId of samples.peers ?? []) createActor(stubLogic(noStubs), { parent, systemId }).start();
-  actor.start();
 
   const differences: string[] = [];
   let trace = `[${input}]`;
-  let children: AnyMachineSnapshot['children'] = {};
-  const compareWith = ({ after, effects, pending }: Macrostep): void => {
+  const compareWith = ({ after, effects, pending }: Macrostep, children: AnyMachineSnapshot['children']): void => {
     const now: AnyMachineSnapshot = actor.getSnapshot();
     const actions = asked.splice(0).flatMap((action) => effectOf(action, parent) ?? []);
     const liveEffects = [...actions, ...spawnedSilently(children, now.children, actions)];
-    const liveReports = received.splice(0).filter(({ type }) => !type.startsWith('xstate.'));
-    children = now.children;
-    if (agreed.has(trace) || differences.length > 0) return;
+    const liveReports = received.filter(({ type }) => !type.startsWith('xstate.'));
     const pairs: [what: string, calculated: unknown, live: unknown][] = [
       ['state', [after.status, after.value], [now.status, now.value]],
       ['context', after.context, now.context],
@@ -94,7 +86,19 @@ export function startActor(model: Model, input: string): LiveActor {
       if (json(calculated) === json(live)) continue;
       differences.push(`${what} after ${trace}\n    calculated ${json(calculated)}\n    live       ${json(live)}`);
     }
-    if (differences.length === 0) agreed.add(trace);
+    if (differences.length === 0) prefix.isMarked = true;
+  };
+  /** Takes a step, and inspects the actor only if the step is still to be compared: inspection slows every action. */
+  const take = (macrostep: Macrostep, act: () => void): void => {
+    if (prefix.isMarked) return act();
+    const children = macrostep.before === undefined ? {} : (actor.getSnapshot() as AnyMachineSnapshot).children;
+    received.length = 0;
+    const inspection = parent.system.inspect((event) => {
+      if (event.type === '@xstate.action' && event.actorRef === actor) asked.push(event.action);
+    });
+    act();
+    inspection.unsubscribe();
+    if (differences.length === 0) compareWith(macrostep, children);
   };
   const cause = ({ by, event, child }: SampleEvent): void => {
     if (by === 'timer') return clock.elapse(event.type);
@@ -107,19 +111,25 @@ export function startActor(model: Model, input: string): LiveActor {
   };
 
   let expected = model.initialOf(input).macrostep;
-  compareWith(expected);
+  take(expected, () => {
+    parent.start();
+    for (const systemId of samples.peers ?? []) createActor(stubLogic(noStubs), { parent, systemId }).start();
+    actor.start();
+  });
   return {
     send: (event) => {
       const { sample, macrostep } = model.edgeOf(expected.after, event);
       expected = macrostep;
       trace = `${trace} · ${sample.label}`;
-      try {
-        cause(sample);
-      } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error);
-        differences.push(`the live actor cannot go on with ${trace}: ${reason}`);
-      }
-      compareWith(expected);
+      prefix = prefix.followedBy(event);
+      take(expected, () => {
+        try {
+          cause(sample);
+        } catch (error) {
+          const reason = error instanceof Error ? error.message : String(error);
+          differences.push(`the live actor cannot go on with ${trace}: ${reason}`);
+        }
+      });
     },
     getSnapshot: () => actor.getSnapshot(),
     stop: () => {

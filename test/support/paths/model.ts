@@ -1,9 +1,9 @@
 import type { ActorLogic, AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { type SampleEvent, sampleEventsOf } from './events.ts';
-import type { Pending } from './pending.ts';
+import { nothingPending, type Pending } from './pending.ts';
 import type { AnySamples } from './samples.ts';
 import { type Macrostep, type Simulator, simulatorOf } from './simulator.ts';
-import { type Step, stepOf } from './step.ts';
+import { type StateView, type Step, stepOf, viewOf } from './step.ts';
 import { type Structure, structureOf } from './structure.ts';
 
 /** A state of the model. Snapshots with the same `key` are one state. */
@@ -14,6 +14,8 @@ export interface State {
   /** What the samples keep of the context, with the history states and the spawned or ended children. */
   readonly abstractContext: Readonly<Record<string, unknown>>;
   readonly pending: Pending;
+  /** What an invariant sees of it. */
+  readonly view: StateView<never>;
 }
 
 /** One sample event in one state. */
@@ -62,7 +64,6 @@ export function stateOf(
   { structure, samples, simulator }: Pick<Model, 'structure' | 'samples' | 'simulator'>,
   snapshot: AnyMachineSnapshot,
 ): State {
-  const invoked = new Set(structure.invokes.map(({ id }) => id));
   const history = Object.fromEntries(
     Object.entries(snapshot.historyValue).map(([id, nodes]) => [
       id.split('.').at(-1) ?? id,
@@ -71,8 +72,8 @@ export function stateOf(
   );
   const pending = simulator.pendingOf(snapshot);
   const abstractChildId = samples.abstractChildId ?? ((id: string) => id);
-  const spawned = [...pending.children].filter((id) => !invoked.has(id)).map(abstractChildId);
-  const ended = Object.keys(snapshot.children).filter((id) => invoked.has(id) && !pending.children.has(id));
+  const spawned = [...pending.children].filter((id) => !structure.isInvoke(id)).map(abstractChildId);
+  const ended = Object.keys(snapshot.children).filter((id) => structure.isInvoke(id) && !pending.children.has(id));
   const abstractContext = {
     ...samples.abstractContext(snapshot.context as never),
     ...history,
@@ -80,14 +81,15 @@ export function stateOf(
     ...(snapshot.status !== 'active' || ended.length === 0 ? {} : { ended }),
   };
   const key = JSON.stringify([snapshot.status, snapshot.value, abstractContext, [...pending.timers].sort()]);
-  return { key, snapshot, abstractContext, pending };
+  return { key, snapshot, abstractContext, pending, view: viewOf<never>(structure, snapshot, pending) };
 }
 
 /** A snapshot that the model has calculated, with the edges that were calculated from it. */
 interface Visited {
   readonly input: string;
   readonly state: State;
-  readonly edges: Map<AnyEventObject, Edge>;
+  /** Only one snapshot of each state gets any. */
+  edges?: Map<AnyEventObject, Edge>;
 }
 
 export function createModel(machine: AnyStateMachine, samples: AnySamples, observer: Observer = () => {}): Model {
@@ -108,30 +110,33 @@ export function createModel(machine: AnyStateMachine, samples: AnySamples, obser
     if (known === undefined) throw new Error('the snapshot is not one of this model');
     return known;
   };
-  const visit = (input: string, snapshot: AnyMachineSnapshot): State => {
-    if (!visited.has(snapshot)) {
-      visited.set(snapshot, { input, state: stateOf({ structure, samples, simulator }, snapshot), edges: new Map() });
-    }
-    return visitedOf(snapshot).state;
-  };
+  const visit = (input: string, snapshot: AnyMachineSnapshot): State =>
+    visited.getOrInsertComputed(snapshot, () => ({
+      input,
+      state: stateOf({ structure, samples, simulator }, snapshot),
+    })).state;
   const initialOf = (input: string): Initial => {
     const known = initials.get(input);
     if (known !== undefined) return known;
     if (!(input in samples.inputs)) throw new Error(`the samples have no input "${input}"`);
     const macrostep = simulator.begin(samples.inputs[input]);
-    const step = stepOf<never>(structure, input, macrostep);
-    const initial = { input, state: visit(input, macrostep.after), macrostep, step };
+    const state = visit(input, macrostep.after);
+    const step = stepOf(input, macrostep, viewOf<never>(structure, undefined, nothingPending), state.view);
+    const initial = { input, state, macrostep, step };
     initials.set(input, initial);
     observer(step);
     return initial;
   };
   const edgeOf = (snapshot: AnyMachineSnapshot, event: AnyEventObject): Edge => {
-    const { input, state: from, edges } = visitedOf(snapshot);
+    const source = visitedOf(snapshot);
+    source.edges ??= new Map();
+    const { input, state: from, edges } = source;
     const known = edges.get(event);
     if (known !== undefined) return known;
     const macrostep = simulator.step(snapshot, event);
-    const step = stepOf<never>(structure, input, macrostep);
-    const edge = { input, from, to: visit(input, macrostep.after), sample: sampleOf(event), macrostep, step };
+    const to = visit(input, macrostep.after);
+    const step = stepOf(input, macrostep, from.view, to.view);
+    const edge = { input, from, to, sample: sampleOf(event), macrostep, step };
     edges.set(event, edge);
     observer(step, edge);
     return edge;

@@ -3,7 +3,7 @@ import { addsRowTo, goldenTable } from './golden.ts';
 import { explore, type StateGraph } from './graph.ts';
 import type { Observer } from './model.ts';
 import type { Mutant } from './mutants.ts';
-import type { AnySamples } from './samples.ts';
+import type { AnySamples, Invariant } from './samples.ts';
 import { shortcutsOf } from './shortcut.ts';
 
 /** What became of a mutant. */
@@ -23,18 +23,24 @@ class Killed extends Error {}
 
 /** Explores a mutant until the first step that violates an invariant. */
 function firstFault(mutant: Mutant, samples: AnySamples, quick?: Quick): { fault?: string; table?: string } {
+  const exercised = new Set<Invariant<never>>();
   const observer: Observer = (step, edge) => {
     if (step.after.status === 'error') throw new Killed(`crashes on ${step.event.type}`);
-    for (const { clause, says, when, holds } of samples.invariants) {
-      if (when(step) && holds(step) !== true) throw new Killed(`${clause} ${says}`);
+    for (const invariant of samples.invariants) {
+      if (!invariant.when(step)) continue;
+      if (invariant.holds(step) !== true) throw new Killed(`${invariant.clause} ${invariant.says}`);
+      exercised.add(invariant);
     }
     if (edge !== undefined && quick?.addsRow(edge)) throw new Killed('adds a row to the transition table');
   };
   const machine = mutant.make();
   try {
     quick?.shortcut(mutant, machine, observer);
+    exercised.clear();
     const graph = explore(machine, samples, observer);
-    for (const fault of faultsOf(graph)) return { fault };
+    // The observer has checked the other invariants on every step of this graph.
+    const unexercised = samples.invariants.filter((invariant) => !exercised.has(invariant));
+    for (const fault of faultsOf(graph, unexercised)) return { fault };
     return { table: goldenTable(machine.id, graph) };
   } catch (error) {
     if (error instanceof Killed) return { fault: error.message };

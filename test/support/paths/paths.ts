@@ -3,8 +3,8 @@ import type { AnyMachineSnapshot } from 'xstate';
 import type { Path, StateGraph } from './graph.ts';
 import { type Edge, hasEffect, type Model } from './model.ts';
 import { isEnabled } from './pending.ts';
+import { Prefix } from './prefix.ts';
 import { happyStep } from './samples.ts';
-import { pathOf } from './structure.ts';
 import { titleOf } from './titles.ts';
 
 const canBeTaken = (edge: Edge): boolean => hasEffect(edge) && isEnabled(edge.from.pending, edge.sample.event);
@@ -34,16 +34,16 @@ function pathsOver({ shortestPaths, inputOf, serializeState }: StateGraph, edges
 
 /** Paths that together take every edge on which something happens. None is a prefix of another. */
 export function pathsOverEveryTransition(graph: StateGraph): Path[] {
-  const prefixes = new Set<string>();
+  const prefixes = new Prefix();
   return pathsOver(graph, graph.edges.filter(canBeTaken))
     .sort((a, b) => b.weight - a.weight)
     .filter(({ state, steps }) => {
-      let prefix = graph.inputOf(state);
+      let prefix = prefixes.followedBy(graph.inputOf(state));
       let isNew = false;
       for (const { event } of steps.slice(1)) {
-        prefix += `\n${graph.serializeEvent(event)}`;
-        isNew = !prefixes.has(prefix);
-        prefixes.add(prefix);
+        prefix = prefix.followedBy(event);
+        isNew = !prefix.isMarked;
+        prefix.isMarked = true;
       }
       return isNew;
     });
@@ -68,7 +68,7 @@ export function pathToEachState(graph: StateGraph, phases: readonly string[] = [
       continue;
     }
     // An eventless transition leaves this state at once, so no snapshot is in it.
-    const passes = ({ macrostep }: Pick<Edge, 'macrostep'>) => macrostep.through.has(pathOf(leaf));
+    const passes = ({ macrostep }: Pick<Edge, 'macrostep'>) => macrostep.through.includes(leaf);
     const through = shortestOf([
       ...initial.filter(passes).map(({ state }) => emptyPath(state.snapshot)),
       ...pathsOver(graph, edges.filter(passes).filter(canBeTaken)),

@@ -1,5 +1,6 @@
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Effect } from './effects.ts';
+import { oncePer } from './once.ts';
 
 /**
  * What can still cause an event by itself: children that have not ended, and timers that have not elapsed. A snapshot alone
@@ -14,8 +15,9 @@ export interface Pending {
 export const nothingPending: Pending = { children: new Set(), timers: new Set() };
 
 /** The child whose end this event is: `xstate.done.actor.<id>`, `xstate.error.actor.<id>`. */
-export const endOf = ({ type }: AnyEventObject): string | undefined =>
-  /^xstate\.(?:done|error)\.actor\.(.+)$/.exec(type)?.[1];
+export const endOf = oncePer(
+  ({ type }: AnyEventObject): string | undefined => /^xstate\.(?:done|error)\.actor\.(.+)$/.exec(type)?.[1],
+);
 
 /** Whether this can come about now: a child that does not run cannot end, a timer that is not armed cannot elapse. */
 export function isEnabled({ children, timers }: Pending, event: AnyEventObject): boolean {
@@ -40,6 +42,8 @@ export function pendingAfter(
 ): Pending {
   if (after.status !== 'active') return nothingPending;
   const ended = endOf(event);
+  const endsSomething = (ended !== undefined && pending.children.has(ended)) || pending.timers.has(event.type);
+  if (after.children === before?.children && effects.length === 0 && !endsSomething) return pending;
   const children = Object.entries(after.children).flatMap(([id, child]) => {
     if (child === undefined) return [];
     const isSame = before?.children[id] === child;
@@ -55,4 +59,5 @@ export function pendingAfter(
 }
 
 export const isSamePending = (a: Pending, b: Pending): boolean =>
-  [...a.children].join('\n') === [...b.children].join('\n') && [...a.timers].join('\n') === [...b.timers].join('\n');
+  a === b ||
+  ([...a.children].join('\n') === [...b.children].join('\n') && [...a.timers].join('\n') === [...b.timers].join('\n'));

@@ -1,7 +1,8 @@
 import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import type { StateGraph } from './graph.ts';
-import { type Edge, type Observer, stateOf } from './model.ts';
+import { type Edge, type Observer, type State, stateOf } from './model.ts';
 import type { Mutant } from './mutants.ts';
+import { oncePer } from './once.ts';
 import { type Macrostep, simulatorOf } from './simulator.ts';
 import { stepOf } from './step.ts';
 import { pathOf, structureOf } from './structure.ts';
@@ -19,21 +20,18 @@ export function shortcutsOf({ edges, initial, samples }: StateGraph) {
   );
   const byPlace = new Map<string, Edge[]>();
   const tried = new Map<string, number>();
+  const valueIn = oncePer(({ snapshot }: State) => JSON.stringify(snapshot.value));
   for (const edge of edges) {
     const { macrostep, from, to, sample } = edge;
     if (!cameBy.has(macrostep.after)) cameBy.set(macrostep.after, macrostep);
     const taken = macrostep.taken.map(({ source, eventType }) => `${pathOf(source)} ${eventType}`);
-    const kind = JSON.stringify([
-      from.snapshot.value,
-      sample.label,
-      to.snapshot.value,
-      taken,
-      macrostep.effects.length,
-    ]);
+    const kind = `${valueIn(from)} ${sample.label} ${valueIn(to)} ${taken.join()} ${macrostep.effects.length}`;
     tried.set(kind, (tried.get(kind) ?? 0) + 1);
     if ((tried.get(kind) ?? 0) > OF_EACH_KIND) continue;
     const [before, after] = [from, to].map(({ snapshot }) => snapshot._nodes.map(pathOf));
-    const crossed = [...before, ...macrostep.through].filter((path) => !before.includes(path) || !after.includes(path));
+    const crossed = [...before, ...macrostep.through.map(pathOf)].filter(
+      (path) => !before.includes(path) || !after.includes(path),
+    );
     const asked = before.map((path) => `${path} ${macrostep.event.type}`);
     for (const place of new Set([...taken, ...asked, ...crossed, ...crossed.map((path) => `${path} `)])) {
       if (byPlace.get(place)?.push(edge) === undefined) byPlace.set(place, [edge]);
@@ -60,8 +58,9 @@ export function shortcutsOf({ edges, initial, samples }: StateGraph) {
       const start = stateOf(fixture, macrostep.before as AnyMachineSnapshot);
       // The mutant has left the original's path before.
       if (start.key !== from.key) continue;
-      const step = stepOf<never>(fixture.structure, input, macrostep);
-      observer(step, { input, from: start, to: stateOf(fixture, macrostep.after), sample, macrostep, step });
+      const to = stateOf(fixture, macrostep.after);
+      const step = stepOf(input, macrostep, start.view, to.view);
+      observer(step, { input, from: start, to, sample, macrostep, step });
     }
   };
 }

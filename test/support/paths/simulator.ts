@@ -5,12 +5,12 @@ import {
   type AnyEventObject,
   type AnyMachineSnapshot,
   type AnyStateMachine,
+  type AnyStateNode,
   type AnyTransitionDefinition,
   createActor,
 } from 'xstate';
 import { type AskedAction, type Effect, effectOf, spawnedSilently } from './effects.ts';
 import { endOf, isEnabled, isSamePending, nothingPending, type Pending, pendingAfter } from './pending.ts';
-import { pathOf } from './structure.ts';
 import { noStubs, type Stubs, stubLogic } from './stub.ts';
 
 /** All that one event causes, eventless transitions included. It is only calculated: no effect runs. */
@@ -21,8 +21,8 @@ export interface Macrostep {
   readonly effects: readonly Effect[];
   /** Every transition that was taken, eventless ones and those of raised facts included. */
   readonly taken: readonly AnyTransitionDefinition[];
-  /** Paths of the states that were active in between: an eventless transition may leave a state at once. */
-  readonly through: ReadonlySet<string>;
+  /** The states that were active in between: an eventless transition may leave a state at once. */
+  readonly through: readonly AnyStateNode[];
   readonly pendingBefore: Pending;
   readonly pending: Pending;
 }
@@ -38,11 +38,30 @@ export interface Simulator {
   step(before: AnyMachineSnapshot, event: AnyEventObject): Macrostep;
 }
 
+/** Most steps take no transition and have no effect. They share this list, to keep a large graph small. */
+const NONE: readonly never[] = [];
+
+const joined = <Item>(first: readonly Item[], second: readonly Item[]): readonly Item[] =>
+  second.length === 0 ? first : first.length === 0 ? second : [...first, ...second];
+
+/** What XState tells of a step while it calculates it. */
+interface Recording {
+  taken: Macrostep['taken'];
+  through: Macrostep['through'];
+  readonly asked: AskedAction[];
+}
+
 /** Lets the machine believe that it has a parent, and that the peers it looks up in its system are there. */
-function inertScope(peers: readonly string[], logic: AnyActorLogic): AnyActorScope {
+function inertScope(peers: readonly string[], logic: AnyActorLogic, recording: () => Recording): AnyActorScope {
   const root = createActor(logic);
   for (const systemId of peers) createActor(logic, { parent: root, systemId });
   const self = createActor(logic, { parent: root }) as AnyActorRef;
+  self.system.inspect((inspected) => {
+    if (inspected.type !== '@xstate.microstep') return;
+    const step = recording();
+    step.taken = joined(step.taken, inspected._transitions);
+    step.through = joined(step.through, (inspected.snapshot as AnyMachineSnapshot)._nodes);
+  });
   return {
     self,
     id: self.id,
@@ -52,7 +71,7 @@ function inertScope(peers: readonly string[], logic: AnyActorLogic): AnyActorSco
     defer: () => {},
     emit: () => {},
     stopChild: () => {},
-    actionExecutor: () => {},
+    actionExecutor: (action) => void recording().asked.push(action),
   };
 }
 
@@ -67,42 +86,35 @@ export function simulatorOf(original: AnyStateMachine, peers: readonly string[])
     actors: Object.fromEntries(Object.keys(actors).map((name) => [name, stub])),
     actions: Object.fromEntries(silent),
   });
-  const pendingBySnapshot = new WeakMap<AnyMachineSnapshot, Pending>();
+  const pendingBySnapshot = new Map<AnyMachineSnapshot, Pending>();
   const pendingOf = (snapshot: AnyMachineSnapshot | undefined) =>
     (snapshot === undefined ? undefined : pendingBySnapshot.get(snapshot)) ?? nothingPending;
   /** The late end of a child that has already ended, or of a timer that has elapsed: XState never delivers one. */
   const isSpent = (before: AnyMachineSnapshot, event: AnyEventObject) =>
     !isEnabled(pendingOf(before), event) && (endOf(event) === undefined || (endOf(event) as string) in before.children);
   let scope: AnyActorScope | undefined;
+  let recording: Recording;
   const calculate = (
     before: AnyMachineSnapshot | undefined,
     event: AnyEventObject,
     next: (scope: AnyActorScope) => AnyMachineSnapshot,
   ): Macrostep => {
-    // A child with a system id stays registered: the next step then needs a system of its own.
-    if (scope === undefined || Object.keys(scope.system.getAll()).length > peers.length) {
-      scope = inertScope(peers, stub);
-    }
+    scope ??= inertScope(peers, stub, () => recording);
     const parent = scope.self._parent;
-    const asked: AskedAction[] = [];
-    const taken: AnyTransitionDefinition[] = [];
-    const through = new Set<string>();
-    const watch = scope.system.inspect((inspected) => {
-      if (inspected.type !== '@xstate.microstep') return;
-      taken.push(...inspected._transitions);
-      for (const node of (inspected.snapshot as AnyMachineSnapshot)._nodes) through.add(pathOf(node));
-    });
+    recording = { asked: [], taken: NONE, through: NONE };
     let after: AnyMachineSnapshot;
     try {
-      after = next({ ...scope, actionExecutor: (action) => void asked.push(action) });
+      after = next(scope);
     } catch (error) {
       if (before === undefined) throw error;
       after = { ...before, status: 'error', error } as AnyMachineSnapshot;
     } finally {
-      watch.unsubscribe();
+      // A child with a system id stays registered: the next step then needs a system of its own.
+      if (Object.keys(scope.system.getAll()).length > peers.length) scope = undefined;
     }
-    const actions = asked.flatMap((action) => effectOf(action, parent) ?? []);
-    const effects = [...actions, ...spawnedSilently(before?.children ?? {}, after.children, actions)];
+    const { asked, taken, through } = recording;
+    const actions = asked.length === 0 ? NONE : asked.flatMap((action) => effectOf(action, parent) ?? []);
+    const effects = joined(actions, spawnedSilently(before?.children ?? {}, after.children, actions));
     const pendingBefore = pendingOf(before);
     const pending = pendingAfter(pendingBefore, { before, event, after, effects });
     // A snapshot also stands for what is pending: where only that changed, it becomes another one.
@@ -128,9 +140,9 @@ export function simulatorOf(original: AnyStateMachine, peers: readonly string[])
         before,
         event,
         after: before,
-        taken: [],
-        through: new Set(),
-        effects: [],
+        taken: NONE,
+        through: NONE,
+        effects: NONE,
         pendingBefore: pending,
         pending,
       };

@@ -1,5 +1,6 @@
 import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
 import type { Effect } from './effects.ts';
+import { oncePer } from './once.ts';
 import type { Pending } from './pending.ts';
 import type { Macrostep } from './simulator.ts';
 import { isInert, pathOf, type Structure } from './structure.ts';
@@ -55,17 +56,16 @@ export function viewOf<Context>(
   snapshot: AnyMachineSnapshot | undefined,
   pending: Pending,
 ): StateView<Context> {
-  let active: ReadonlySet<string> | undefined;
+  const active = snapshot?._nodes ?? [];
   return {
     begun: snapshot !== undefined,
     status: snapshot?.status ?? 'active',
     value: snapshot?.value,
     context: (snapshot?.context ?? {}) as Context,
     is: (path) => {
-      active ??= new Set(snapshot === undefined ? [] : snapshot._nodes.map(pathOf));
-      if (active.has(path)) return true;
-      if (!structure.isState(path)) throw new Error(`the machine has no state "${path}"`);
-      return false;
+      const node = structure.nodeAt(path);
+      if (node === undefined) throw new Error(`the machine has no state "${path}"`);
+      return active.includes(node);
     },
     tagged: (tag) => snapshot?.hasTag(tag) ?? false,
     running: (id) => pending.children.has(id),
@@ -77,38 +77,59 @@ export function viewOf<Context>(
   };
 }
 
-export function stepOf<Context>(structure: Structure, input: string, macrostep: Macrostep): Step<Context> {
-  const { effects } = macrostep;
-  const before = viewOf<Context>(structure, macrostep.before, macrostep.pendingBefore);
-  const { fact, from: child, delay } = factOf(macrostep.event);
+type EffectQuestions = Pick<Step<unknown>, 'reported' | 'started' | 'armed' | 'stopped'>;
+
+const questionsAbout = (effects: readonly Effect[]): EffectQuestions => ({
+  reported: (type) => {
+    for (const effect of effects) if (effect.kind === 'report' && effect.event.type === type) return effect.event;
+    return undefined;
+  },
+  started: (id) => {
+    for (const effect of effects) {
+      if (effect.kind === 'start' && effect.id === id) return (effect.input ?? {}) as Record<string, unknown>;
+    }
+    return undefined;
+  },
+  armed: (delay) =>
+    effects.some((effect) => effect.kind === 'arm' && effect.timer.startsWith(`xstate.after.${delay}.`)),
+  stopped: (id) => effects.some((effect) => effect.kind === 'stop' && effect.id === id),
+});
+
+// Most steps have no effect or are late. They share these functions, which would otherwise be most of a graph's memory.
+const aboutNoEffects = questionsAbout([]);
+const receivedNothing = () => false;
+
+const meaningOf = oncePer((event: AnyEventObject) => {
+  const { fact, from: child, delay } = factOf(event);
+  return { fact, child, delay, received: (...types: string[]) => types.includes(fact.type) };
+});
+
+export function stepOf<Context>(
+  input: string,
+  macrostep: Macrostep,
+  before: StateView<Context>,
+  after: StateView<Context>,
+): Step<Context> {
+  const { event, effects } = macrostep;
+  const { fact, child, delay, received } = meaningOf(event);
+  const { reported, started, armed, stopped } = effects.length === 0 ? aboutNoEffects : questionsAbout(effects);
   const isLate = child !== undefined && !before.running(child);
-  const from = isLate ? undefined : child;
-  const elapsed = macrostep.pendingBefore.timers.has(macrostep.event.type) ? delay : undefined;
   return {
     input,
     before,
-    event: macrostep.event,
+    event,
     fact,
-    from,
+    from: isLate ? undefined : child,
     late: isLate ? child : undefined,
-    elapsed,
-    after: viewOf<Context>(structure, macrostep.after, macrostep.pending),
+    elapsed: macrostep.pendingBefore.timers.has(event.type) ? delay : undefined,
+    after,
     effects,
     ignored: macrostep.before !== undefined && macrostep.taken.every(isInert),
-    received: (...types) => types.includes(fact.type) && !isLate,
-    reported: (type) => {
-      for (const effect of effects) if (effect.kind === 'report' && effect.event.type === type) return effect.event;
-      return undefined;
-    },
-    started: (id) => {
-      for (const effect of effects) {
-        if (effect.kind === 'start' && effect.id === id) return (effect.input ?? {}) as Record<string, unknown>;
-      }
-      return undefined;
-    },
-    armed: (delay) =>
-      effects.some((effect) => effect.kind === 'arm' && effect.timer.startsWith(`xstate.after.${delay}.`)),
-    stopped: (id) => effects.some((effect) => effect.kind === 'stop' && effect.id === id),
+    received: isLate ? receivedNothing : received,
+    reported,
+    started,
+    armed,
+    stopped,
   };
 }
 

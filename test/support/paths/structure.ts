@@ -1,4 +1,5 @@
 import type { AnyStateMachine, AnyStateNode, AnyTransitionDefinition } from 'xstate';
+import { oncePer } from './once.ts';
 
 /** What a machine declares: its states, transitions, effects and timers, each with a name that a person can read. */
 
@@ -7,19 +8,16 @@ export interface Structure {
   /** Paths below the machine of every state that can be active: `Held.Ready`. History states are not among them. */
   readonly states: readonly string[];
   isState(path: string): boolean;
+  /** The state with this path, or the machine itself for an empty one. */
+  nodeAt(path: string): AnyStateNode | undefined;
+  isInvoke(id: string): boolean;
   readonly transitions: readonly AnyTransitionDefinition[];
   readonly invokes: readonly { readonly id: string; readonly node: AnyStateNode }[];
   readonly timers: readonly { readonly event: string; readonly delay: string; readonly node: AnyStateNode }[];
 }
 
-const paths = new WeakMap<AnyStateNode, string>();
-
 /** The path of a state below its machine; empty for the machine itself. */
-export function pathOf(node: AnyStateNode): string {
-  const path = paths.get(node) ?? node.path.join('.');
-  paths.set(node, path);
-  return path;
-}
+export const pathOf = oncePer((node: AnyStateNode): string => node.path.join('.'));
 
 function below(node: AnyStateNode): AnyStateNode[] {
   return Object.values(node.states).flatMap((child: AnyStateNode) => [child, ...below(child)]);
@@ -29,12 +27,17 @@ export function structureOf(machine: AnyStateMachine): Structure {
   const nodes: AnyStateNode[] = [machine.root, ...below(machine.root)];
   const states = nodes.filter((node) => node.parent !== undefined && node.type !== 'history').map(pathOf);
   const known = new Set(states);
+  const byPath = new Map(nodes.filter(({ type }) => type !== 'history').map((node) => [pathOf(node), node]));
+  const invokes = nodes.flatMap((node) => node.invoke.map(({ id }) => ({ id, node })));
+  const invoked = new Set(invokes.map(({ id }) => id));
   return {
     nodes,
     states,
     isState: (path) => known.has(path),
+    nodeAt: (path) => byPath.get(path),
+    isInvoke: (id) => invoked.has(id),
     transitions: nodes.flatMap((node) => [...[...node.transitions.values()].flat(), ...(node.always ?? [])]),
-    invokes: nodes.flatMap((node) => node.invoke.map(({ id }) => ({ id, node }))),
+    invokes,
     timers: nodes.flatMap((node) =>
       Object.keys(node.config.after ?? {}).map((delay) => ({
         event: `xstate.after.${Number.isNaN(Number(delay)) ? delay : Number(delay)}.${node.id}`,

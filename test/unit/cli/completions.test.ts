@@ -12,7 +12,7 @@ let commands: CommandInfo[] = [];
 beforeAll(async () => {
   commands = await everyCommand(createProgram(), frame);
   // Every command is loaded, and with them nearly everything there is.
-}, 120_000);
+});
 
 /** What bash offers after these words, the last of which is under the cursor. */
 function offered(...words: string[]): string[] {
