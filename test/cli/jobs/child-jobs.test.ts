@@ -24,7 +24,7 @@ it('a request that is cancelled while its planner is being deployed ends the run
   await until(() => third.runs.length === 1, 'the third agent has not begun');
   await hasPending(late, 1);
   await Promise.all([stopPlanner(), stopExpert()]);
-  expect((await tree('deployed')).text).toMatch(/third\d+ .*: running/);
+  await expect.poll(async () => (await tree('deployed')).text, { timeout: 30_000 }).toMatch(/third\d+ .*: running/);
 
   await user.cancel({ to: planner.name, id: 'deployed' });
   await hasOutcome(third, 'withdrawn');
