@@ -1,10 +1,10 @@
 /** Issues the daemon's credentials into a program's own secret store. Those of another space are never replaced. */
 import { join } from 'node:path';
-import { standingProfiles, whyStale } from '../domain/auth/credential-plan.ts';
+import { STANDING, standingProfiles, wantsEvictor, whyStale } from '../domain/auth/credential-plan.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { storeName } from '../domain/manager/store-proof.ts';
 import { DELIVERY_LEAST, findCredential } from '../launcher/credentials.ts';
-import { STANDING, standingCredentials } from '../manager/standing.ts';
+import { standingCredentials } from '../manager/standing.ts';
 import { credsText } from '../services/credential.ts';
 import { accountsOf, type MeshKeys } from '../services/local/keys/auth-store.ts';
 import { credsPath, mint } from '../services/local/keys/mint.ts';
@@ -32,9 +32,7 @@ export async function fillStore({ root, keys, store, journal }: Filling & { root
     const present = STANDING.filter((_, at) => texts[at] !== undefined);
     if (present.length > 0 && !unfinished.has(store)) return;
     unfinished.add(store);
-    // An evictor that is missing beside an observer was removed on purpose.
-    const isEvicting =
-      inWorkspace('evictor').found.kind !== 'missing' || inWorkspace('observer').found.kind === 'missing';
+    const isEvicting = wantsEvictor(inWorkspace('observer').found, inWorkspace('evictor').found);
     const names = STANDING.filter((name) => !present.includes(name) && (name !== 'evictor' || isEvicting));
     // `delivery` is written last, because a daemon starts as soon as it finds that.
     for (const name of names.toReversed()) {

@@ -1,5 +1,11 @@
 /** Issues the credentials of a mesh that are missing, about to expire, or do not belong together. */
-import { type FoundCredential, standingProfiles, whyRenewPair, whyStale } from '../domain/auth/credential-plan.ts';
+import {
+  type FoundCredential,
+  standingProfiles,
+  wantsEvictor,
+  whyRenewPair,
+  whyStale,
+} from '../domain/auth/credential-plan.ts';
 import { describeError } from '../domain/errors/catalogue.ts';
 import { readCreds, type SigningPair } from '../services/credential.ts';
 import { accountsOf, type MeshKeys } from '../services/local/keys/auth-store.ts';
@@ -59,8 +65,7 @@ export async function keepCredentials({
     // Sign both before writing either, so that a failure leaves the old pair intact.
     const newObserver = await mint(keys, { profile: profiles.observer, name: 'local.observer' });
     const newEvictor = await mint(keys, { profile: profiles.evictor, name: 'local.evictor' });
-    // An evictor that is missing beside an observer was removed on purpose.
-    const isEvicting = evictor.kind !== 'missing' || (createsEvictor && observer.kind === 'missing');
+    const isEvicting = wantsEvictor(observer, evictor, createsEvictor);
     if (isEvicting) keepCreds(credsPath(root, space, 'evictor'), newEvictor);
     keepCreds(credsPath(root, space, 'observer'), newObserver);
     const names = isEvicting ? ['observer', 'evictor'] : ['observer'];

@@ -1,7 +1,7 @@
 /** Reads and renews the standing credentials in a store. */
 
 import { accountOf } from '../domain/auth/claims.ts';
-import { standingProfiles } from '../domain/auth/credential-plan.ts';
+import { STANDING, standingProfiles } from '../domain/auth/credential-plan.ts';
 import { isExpired } from '../domain/daemon/credential-life.ts';
 import { type Credential, credsText, fingerprintOf, readCreds } from '../services/credential.ts';
 import { accountsOf } from '../services/local/keys/auth-store.ts';
@@ -10,7 +10,6 @@ import type { WritableStore } from '../services/ports.ts';
 import type { RenewalPorts } from './bind-renewal.ts';
 import type { Workstation } from './workstation.ts';
 
-export const STANDING = ['delivery', 'observer', 'evictor'] as const;
 type CredentialName = (typeof STANDING)[number];
 
 /**

@@ -22,7 +22,14 @@ export interface AskedOfCredentials {
   readonly least: number;
 }
 
-/** The profiles of the credentials that a daemon uses all the time. */
+/** The credentials that a daemon uses all the time. */
+export const STANDING = ['delivery', 'observer', 'evictor'] as const;
+
+/** An evictor that is missing beside an observer was removed on purpose. */
+export const wantsEvictor = (observer: FoundCredential, evictor: FoundCredential, createsEvictor = true): boolean =>
+  evictor.kind !== 'missing' || (createsEvictor && observer.kind === 'missing');
+
+/** The profiles of the standing credentials. */
 export const standingProfiles = ({ space, accounts }: { space: string; accounts: Accounts }) =>
   ({
     delivery: { profile: 'delivery', space },

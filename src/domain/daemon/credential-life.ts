@@ -2,7 +2,7 @@
  * When the daemon reads its credential again: at 75 % of the lifetime. It checks the clock at intervals of at most a
  * tenth of the lifetime, so even a timer that takes twice as long still fires before the credential expires.
  */
-import type { UserClaims } from '../auth/claims.ts';
+import type { Life } from '../auth/credential-plan.ts';
 
 /** Share of the lifetime after which the credential is read again. */
 const REREAD_AT = 0.75;
@@ -10,8 +10,6 @@ const TICK = 0.1;
 /** Longest interval between checks. Timers do not count the time during which the machine was suspended. */
 const LONGEST_TICK_MS = 600_000;
 const SHORTEST_TICK_MS = 50;
-
-type Life = Pick<UserClaims, 'iat' | 'exp'>;
 
 export const isExpired = ({ exp }: Life, nowMs: number): boolean => exp !== undefined && exp * 1000 <= nowMs;
 

@@ -3,7 +3,7 @@
  * tenth of the lifetime, even while renewals fail. So even if every timer takes twice as long, one check falls between
  * 75 % of the lifetime and its end.
  */
-import type { UserClaims } from '../auth/claims.ts';
+import type { Life } from '../auth/credential-plan.ts';
 import { backOff } from '../pacing.ts';
 
 const TICK = 0.1;
@@ -15,8 +15,6 @@ const LONGEST_MS = 30_000;
 const SHORTEST_MS = 1_000;
 /** Pause after the first pass without a visible result. */
 const FIRST_REST_MS = 2_000;
-
-type Life = Pick<UserClaims, 'iat' | 'exp'>;
 
 /** Milliseconds until half of the lifetime is over; 0 if it is. A credential that does not expire is never due. */
 export function untilHalf({ iat, exp }: Life, nowMs: number): number {

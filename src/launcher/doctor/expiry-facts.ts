@@ -1,7 +1,7 @@
 /** Checks of what expires. Each fails while there is still time to renew it. */
 import { existsSync } from 'node:fs';
 import type { NatsConnection } from '@nats-io/nats-core';
-import type { Life } from '../../domain/auth/credential-plan.ts';
+import type { Life, STANDING } from '../../domain/auth/credential-plan.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { AUTHORITY_RENEW_DAYS, authorityPath, lifeOf, RENEW_DAYS } from '../../services/local/keys/certificates.ts';
@@ -12,12 +12,11 @@ import { type Fact, fact } from './fact.ts';
 const DAY_MS = 86_400_000;
 /** Share of its lifetime that a credential, or a short-lived certificate, must have left. */
 export const LEAST_LEFT = 0.25;
-export const CREDENTIALS = ['delivery', 'observer', 'evictor'] as const;
 
 const dateOf = (ms: number): string => new Date(ms).toISOString();
 
 export function credentialFact(
-  name: (typeof CREDENTIALS)[number],
+  name: (typeof STANDING)[number],
   claims: Life | undefined,
   whyStale: string | undefined,
 ): Fact {

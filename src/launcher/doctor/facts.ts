@@ -4,7 +4,7 @@
  */
 
 import type { NatsConnection } from '@nats-io/nats-core';
-import { standingProfiles, whyStale } from '../../domain/auth/credential-plan.ts';
+import { STANDING, standingProfiles, whyStale } from '../../domain/auth/credential-plan.ts';
 import { COMMAND_LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
@@ -43,7 +43,7 @@ import type { CheckName } from './checks.ts';
 import { clockFacts } from './clock-fact.ts';
 import { clusterFacts } from './cluster-facts.ts';
 import { embeddedFact } from './embedded-fact.ts';
-import { CREDENTIALS, certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
+import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { keyFacts } from './key-facts.ts';
 import { leaseFact } from './lease-fact.ts';
@@ -384,11 +384,11 @@ async function owedFact(connection: NatsConnection, space: string): Promise<Fact
 
 function credentialFacts({ root, space }: FactOptions, keys: MeshKeys | undefined): Fact[] {
   if (keys === undefined)
-    return CREDENTIALS.map((name) => fact(`credential.${name}`, null, null, 'unknown: this workspace has no keys'));
+    return STANDING.map((name) => fact(`credential.${name}`, null, null, 'unknown: this workspace has no keys'));
   const accounts = accountsOf(keys.space);
   const profiles = standingProfiles({ space, accounts });
   const asked = { accounts, system: keys.operator.system.publicKey, nowMs: Date.now(), least: LEAST_LEFT };
-  return CREDENTIALS.map((name) => {
+  return STANDING.map((name) => {
     const { found } = findCredential(credsPath(root, space, name));
     return credentialFact(
       name,

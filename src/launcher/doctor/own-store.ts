@@ -1,8 +1,8 @@
 /** A daemon with a secret store of its own needs neither a process in this workspace nor its credential files. */
-import { whyEnding } from '../../domain/auth/credential-plan.ts';
+import { STANDING, whyEnding } from '../../domain/auth/credential-plan.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
 import { askRail, type RailAnswer } from '../../services/nats/rails/rail-client.ts';
-import { CREDENTIALS, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
+import { credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, fact, valueIn } from './fact.ts';
 import { type Asking, brokerFor } from './outcomes-fact.ts';
 
@@ -23,7 +23,7 @@ export function withOwnStore(facts: readonly Fact[], answer: Answer): Fact[] {
   return facts.map((each) => {
     if (own && each.name === 'delivery.process' && !each.ok)
       return fact(each.name, true, { pid: null }, `not needed: a daemon with the secret store ${own.store} serves`);
-    const name = CREDENTIALS.find((name) => each.name === `credential.${name}`);
+    const name = STANDING.find((name) => each.name === `credential.${name}`);
     // The workspace's standby will need its files when it takes over.
     if (name === undefined || (!each.ok && standby && !embedded)) return each;
     if (isUnknown)
@@ -32,7 +32,7 @@ export function withOwnStore(facts: readonly Fact[], answer: Answer): Fact[] {
   });
 }
 
-function storedFact(name: (typeof CREDENTIALS)[number], { store, credentials }: OwnStore): Fact {
+function storedFact(name: (typeof STANDING)[number], { store, credentials }: OwnStore): Fact {
   const { life, unknown } = credentials[name];
   if (unknown !== undefined) return fact(`credential.${name}`, null, null, `unknown: ${unknown}`);
   const checked = credentialFact(name, life, life ? whyEnding(life, Date.now(), LEAST_LEFT) : 'missing');

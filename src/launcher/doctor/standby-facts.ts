@@ -1,7 +1,7 @@
 /** The checks in the folder of a standby. It has no keys, so it asks with the credentials of its daemon. */
 
 import type { NatsConnection } from '@nats-io/nats-core';
-import { whyEnding } from '../../domain/auth/credential-plan.ts';
+import { STANDING, whyEnding } from '../../domain/auth/credential-plan.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { addressText, parseAddress } from '../../domain/servers.ts';
@@ -18,7 +18,7 @@ import { describeOff } from '../../services/nats/system/nodes.ts';
 import { findCredential } from '../credentials.ts';
 import { clockFacts } from './clock-fact.ts';
 import { embeddedFact } from './embedded-fact.ts';
-import { CREDENTIALS, certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
+import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
 import { leaseFact } from './lease-fact.ts';
 
@@ -66,7 +66,7 @@ export async function standbyFacts(
     processFact(options),
     ...(await brokerFacts()),
     ...(await ofClocks),
-    ...CREDENTIALS.flatMap((name) => {
+    ...STANDING.flatMap((name) => {
       const { found } = findCredential(credsPath(root, space, name));
       if (found.kind === 'found')
         return credentialFact(name, found.claims, whyEnding(found.claims, Date.now(), LEAST_LEFT));
