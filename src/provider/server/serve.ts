@@ -41,7 +41,7 @@ export async function serveHosted(options: ServeOptions): Promise<HostedServer> 
   const limits = parseLimits(options.env);
   const database = openSqlite(options.db);
   const engine: Engine = { storage: sqliteStorage(database), limits, now: () => Date.now(), newId: randomId };
-  const count = await countUnresumed(engine);
+  const count = await countUnresumed(engine.storage);
   if (count > 0) options.journal.tell('hosted.restored', { count, advice: RESUME_ADVICE });
   const registries = new Registries({
     engine,

@@ -20,6 +20,7 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { addHostedWorkspace } from '../../../src/provider/server/serve.ts';
 import { takeLock } from '../../../src/services/local/processes/kernel-lock.ts';
 import { until } from '../../support/until.ts';
 import { type Running, Workstation } from '../../support/workstation.ts';
@@ -280,9 +281,30 @@ it('a service locks its database although a killed server of root has left the l
   const serve = () => ws.start(['hosted', 'serve', '--db', at('hosted/hosted.db'), '--port', 0], service);
   const first = serve();
   await ws.said(first, 'Nodes connect to');
-  await ws.said(serve(), 'another server already runs on the database');
+  await ws.said(serve(), 'already runs on the database');
   first.kill('SIGTERM');
   await first.ended;
+});
+
+it('a hosted database keeps its owner when root restores it, and a missing one gets the folder’s', LONG, async () => {
+  const db = at('restored/hosted.db');
+  mkdirSync(dirname(db));
+  chownSync(dirname(db), SERVICE, SERVICE);
+  chmodSync(ws.folder, 0o755);
+  await addHostedWorkspace({ db: at('other.db'), name: 'acme' });
+  const restore = async (who: object, file: string) => {
+    await ran(0, who, 'hosted', 'restore', file, '--db', db);
+    const { uid, gid, mode } = statSync(db);
+    return [uid, gid, mode & 0o777];
+  };
+  expect(await restore(root, at('other.db'))).toEqual([SERVICE, SERVICE, 0o600]);
+  chownSync(dirname(db), 0, SERVICE);
+  chmodSync(dirname(db), 0o770);
+  chownSync(db, SERVICE, STRANGER);
+  chmodSync(db, 0o640);
+  expect(await restore(root, at('other.db'))).toEqual([SERVICE, STRANGER, 0o640]);
+  // The service cannot give a file to that group, and its own group must not gain the right to read.
+  expect(await restore(service, db)).toEqual([SERVICE, SERVICE, 0o600]);
 });
 
 it('a service starts on volumes that root has mounted at .cotal and at the store', LONG, async () => {

@@ -1,7 +1,7 @@
 /**
  * Reads from the system what a process is. On Linux that is `/proc`; elsewhere `ps`.
  */
-import { existsSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import {
   type Command,
@@ -52,6 +52,12 @@ export const pidsByProc = (isWanted: (argv: readonly string[]) => boolean): numb
   namesIn(PROC)
     .map(Number)
     .filter((pid) => Number.isInteger(pid) && isWanted(splitArguments(readOr(`${PROC}/${pid}/cmdline`) ?? '')));
+
+/** Another process that has this file open, as far as `/proc` shows that to this user. @param path With links resolved. */
+export function pidWithOpenFile(path: string): number | undefined {
+  const open = globSync('[0-9]*/fd/*', { cwd: PROC }).filter((entry) => linkOr(`${PROC}/${entry}`) === path);
+  return open.map((entry) => Number.parseInt(entry, 10)).find((pid) => pid !== process.pid);
+}
 
 /** Start time of a process as `<boot id> <start ticks>`, or `-` if the system does not tell. */
 export function startOf(pid: number): string {
