@@ -27,6 +27,12 @@ export const providerEvents = defineEvents({
   },
   'provider.superseded': { level: 'info', meaning: 'A newer connection replaced this one.' },
   'provider.offline': { level: 'info', meaning: 'The database shows the provider as offline.' },
+  'provider.forgotten': {
+    level: 'warn',
+    line: '! hosted: closed a connection of node {node}, because the database has its provider as offline',
+    meaning:
+      'The database was restored under this connection. It was closed with 1012, so that its provider registers again.',
+  },
   'provider.owed': {
     level: 'warn',
     line: '! hosted: cannot mark a provider of node {node} as offline yet: {reason}',

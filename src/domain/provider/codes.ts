@@ -27,6 +27,7 @@ export const closeCodes = {
   overloaded: 1008,
   too_big: 1009,
   shutting_down: 1012,
+  register_again: 1012,
   reaped: 4001,
   revoked: 4003,
 } as const;

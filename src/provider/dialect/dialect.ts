@@ -17,6 +17,9 @@ export const dialectOfRequest = ({ headers }: Request): Dialect =>
 export const dialectOfRelease = (request: Request, body: object): Dialect =>
   'expected_token_hash' in body || 'delete_agent' in body ? 'relay' : dialectOfRequest(request);
 
+/** Whether a release over HTTP is a relay broker's own cleanup after a worker. An operator's request lacks one of these keys. */
+export const isBrokerCleanup = (body: object): boolean => 'expected_token_hash' in body && 'delete_agent' in body;
+
 /** The version is the only mark that the sockets of all relay brokers have. */
 export function dialectOfRegister({ version, capabilities }: RegisterFrame): Dialect {
   if (version.startsWith('relay-broker/')) return 'relay';

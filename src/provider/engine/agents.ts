@@ -6,6 +6,7 @@ import type { FrameErrorCode } from '../../domain/provider/codes.ts';
 import { isConflict, numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { hashToken, newToken } from './keys.ts';
+import { awaitsResuming } from './restored.ts';
 import { unstuckIfUnsent } from './stuck.ts';
 
 export type AgentOutcome =
@@ -104,19 +105,25 @@ export async function recoverAgent(
 
 /**
  * Releases an agent of this provider: it goes offline, its binding becomes inactive, its pending deliveries are
- * dead-lettered, and its name is free again. With `again`, one that is released already is no error.
+ * dead-lettered, and its name is free again. A relay broker's cleanup succeeds without a release if the agent is released
+ * already, is unknown, or awaits resuming. The last two follow a restore, and a refusal would block the worker's name.
  */
 export async function deregisterAgent(
   engine: Engine,
   at: ProviderAt,
-  { agent, name, again }: { readonly agent: string; readonly name: string | undefined; readonly again: boolean },
+  {
+    agent,
+    name,
+    isCleanup,
+  }: { readonly agent: string; readonly name: string | undefined; readonly isCleanup: boolean },
 ): Promise<{ readonly outcome: 'done' } | { readonly outcome: 'refused'; readonly code: FrameErrorCode }> {
   const [row] = await engine.storage.query(
-    sql`SELECT name, location_node_id, provider_name, released_at FROM agents
+    sql`SELECT name, location_node_id, provider_name, released_at, ${awaitsResuming} AS restored FROM agents
       WHERE id = ${agent} AND workspace_id = ${at.workspace}`,
   );
+  if (isCleanup && (row === undefined || row.restored === 1)) return { outcome: 'done' };
   const isReleased = numberIn(row, 'released_at') !== undefined;
-  if (row === undefined || (isReleased && !again)) return { outcome: 'refused', code: 'agent_not_found' };
+  if (row === undefined || (isReleased && !isCleanup)) return { outcome: 'refused', code: 'agent_not_found' };
   if (name !== undefined && textIn(row, 'name') !== name)
     return { outcome: 'refused', code: 'agent_identity_mismatch' };
   if (textIn(row, 'location_node_id') !== at.node) return { outcome: 'refused', code: 'agent_location_conflict' };

@@ -125,17 +125,27 @@ export async function rotateToken(
 export type ReleaseOutcome =
   | { readonly outcome: 'released'; readonly id: string; readonly node: string | undefined }
   | { readonly outcome: 'released_before'; readonly id: string }
+  | { readonly outcome: 'spared'; readonly id: string }
   | { readonly outcome: 'other_token' }
   | { readonly outcome: 'unknown' };
 
-/** Releases an agent by name. With `tokenHash` it must have that token, so a late release spares a newer namesake. */
+/**
+ * Releases an agent by name. With `tokenHash` it must have that token, so a late release spares a newer namesake.
+ * A relay broker's cleanup spares an agent that awaits resuming, so that its messages still wait.
+ */
 export async function releaseAgent(
   engine: Engine,
-  { workspace, name, tokenHash }: { workspace: string; name: string; tokenHash?: string | undefined },
+  {
+    workspace,
+    name,
+    tokenHash,
+    isCleanup,
+  }: { workspace: string; name: string; tokenHash?: string | undefined; isCleanup?: boolean },
 ): Promise<ReleaseOutcome> {
-  const named = sql`SELECT id, location_node_id, token_hash FROM agents
+  const named = sql`SELECT id, location_node_id, token_hash, ${awaitsResuming} AS restored FROM agents
     WHERE workspace_id = ${workspace} AND name = ${name}`;
   const [live] = await engine.storage.query(sql`${named} AND released_at IS NULL`);
+  if (isCleanup && live?.restored === 1) return { outcome: 'spared', id: String(live.id) };
   if (live !== undefined && (tokenHash === undefined || tokenHash === live.token_hash)) {
     const id = String(live.id);
     await engine.storage.batch(releases(engine, workspace, id));

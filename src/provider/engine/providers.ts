@@ -28,6 +28,7 @@ export interface NodeRegistration {
   readonly taken: ReadonlySet<string>;
   /** Number of unreleased agents of this provider. */
   readonly agents: number;
+  readonly isOnline: boolean;
 }
 
 /** Condition on a row of `node_providers`: it is that of this provider. */
@@ -39,6 +40,10 @@ const isInstance = (at: ProviderInstance): Statement => sql`${isProvider(at)} AN
 
 /** Condition for a statement on another table: the provider's row still has this instance. */
 const holds = (at: ProviderInstance): Statement => sql`EXISTS (SELECT 1 FROM node_providers WHERE ${isInstance(at)})`;
+
+/** Has a row if the provider is online, with any instance. A restore sets every provider offline. */
+export const onlineProvider = (at: ProviderAt): Statement =>
+  sql`SELECT 1 FROM node_providers WHERE ${isProvider(at)} AND status = 'online'`;
 
 /** Reads everything that a registration needs, in one round trip. */
 export async function readStanding(engine: Engine, at: ProviderAt): Promise<NodeRegistration> {
@@ -58,6 +63,7 @@ export async function readStanding(engine: Engine, at: ProviderAt): Promise<Node
     before: beforeOf(rows?.[0]),
     taken: new Set(taken?.map((row) => textIn(row, 'name') ?? '')),
     agents: numberIn(agents?.[0], 'n') ?? 0,
+    isOnline: rows?.[0]?.status === 'online',
   };
 }
 
@@ -146,14 +152,19 @@ export interface ProviderInstance extends ProviderAt {
   readonly instance: string;
 }
 
-/** Stores the state from an accepted heartbeat. Changes nothing if the row belongs to another instance. */
-export async function projectHeartbeat(engine: Engine, at: ProviderInstance, projection: Projection): Promise<void> {
-  await engine.storage.batch([
-    sql`UPDATE node_providers SET status = 'online', handlers_live = ${projection.handlers}, load = ${projection.load},
+/**
+ * Stores the state from an accepted heartbeat, and returns whether the provider is online. Changes nothing if it is not, or
+ * if the row belongs to another instance.
+ */
+export async function projectHeartbeat(engine: Engine, at: ProviderInstance, projection: Projection): Promise<boolean> {
+  const [, , online] = await engine.storage.batch([
+    sql`UPDATE node_providers SET handlers_live = ${projection.handlers}, load = ${projection.load},
         active_agents = ${projection.active}, last_heartbeat_at = ${seconds(engine)}
-      WHERE ${isInstance(at)}`,
+      WHERE ${isInstance(at)} AND status = 'online'`,
     aggregateOf(at),
+    onlineProvider(at),
   ]);
+  return online?.length === 1;
 }
 
 /**

@@ -1,5 +1,7 @@
 /** Stuck cursors (rule 7): finds them, and records what an operator or a node skips. */
-import { listed, type Statement, sql } from '../storage/port.ts';
+import { DEFAULT_PROVIDER } from '../../domain/provider/names.ts';
+import { word } from '../../domain/terminal-text.ts';
+import { listed, type Row, type Statement, sql } from '../storage/port.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { awaitsResuming } from './restored.ts';
 import { lookAgain } from './retention.ts';
@@ -13,6 +15,13 @@ export interface Stuck {
   /** A restore has given it a new id, and it has not been resumed. */
   readonly isRestored: boolean;
 }
+
+const stuckOf = (row: Row): Omit<Stuck, 'isRestored'> => ({
+  agent: String(row.name),
+  agentId: String(row.id),
+  seq: Number(row.stuck_seq),
+  waiting: Number(row.waiting),
+});
 
 /** Assignment for an agent that becomes ready. If it was stuck because it was sent nothing, that mark no longer holds. */
 export const unstuckIfUnsent: Statement = sql`stuck_seq = (SELECT d.seq FROM deliveries d
@@ -47,13 +56,40 @@ export async function markStuck(engine: Engine, at: ProviderAt, connectedAt: num
         AND min(abs(now - sent), abs(now - connected), abs(now - ready), abs(now - moved)) > ${stuckSeconds}
       RETURNING id, name, stuck_seq, delivery_seq - delivery_ack_seq AS waiting, ${awaitsResuming} AS restored`,
   ]);
-  return rows.map((row) => ({
-    agent: String(row.name),
-    agentId: String(row.id),
-    seq: Number(row.stuck_seq),
-    waiting: Number(row.waiting),
-    isRestored: row.restored === 1,
-  }));
+  return rows.map((row) => ({ ...stuckOf(row), isRestored: row.restored === 1 }));
+}
+
+/**
+ * Marks agents that a provider lists although they are not bound to it, if a message waits and they are on no connected
+ * node. Returns the ones that are new. A mark from before the last heartbeat of the agent's node had another cause.
+ */
+export async function markListedUnbound(
+  engine: Engine,
+  at: ProviderAt,
+  ids: readonly string[],
+): Promise<readonly (Omit<Stuck, 'isRestored'> & { readonly advice: string })[]> {
+  if (ids.length === 0) return [];
+  const itsNode = sql`FROM nodes WHERE nodes.id = location_node_id`;
+  const [rows = []] = await engine.storage.batch([
+    sql`UPDATE agents SET stuck_seq = delivery_ack_seq + 1, stuck_since = ${seconds(engine)}
+      WHERE id IN (SELECT value FROM json_each(${listed(ids)})) AND +workspace_id = ${at.workspace}
+        AND delivery_seq > delivery_ack_seq AND NOT EXISTS (SELECT 1 ${itsNode} AND nodes.status = 'online')
+        AND (stuck_seq IS NOT delivery_ack_seq + 1 OR stuck_since < (SELECT last_heartbeat_at ${itsNode}))
+      RETURNING id, name, stuck_seq, delivery_seq - delivery_ack_seq AS waiting, (SELECT nodes.name ${itsNode}) AS bound_to,
+        (SELECT nodes.name FROM nodes WHERE nodes.id = ${at.node}) AS listed_by`,
+  ]);
+  return rows.map((row) => ({ ...stuckOf(row), advice: bindingAdvice(row, at.provider) }));
+}
+
+/** The request after which the provider's next inventory is accepted for this agent. */
+function bindingAdvice({ name, bound_to: other, listed_by: here }: Row, provider: string): string {
+  const curl = (options: string, node: unknown, rest = ''): string =>
+    `curl -H 'Authorization: Bearer KEY' ${options} ${word(`URL/v1/nodes/${encodeURIComponent(String(node))}${rest}`)}`;
+  if (other !== null)
+    return `it is listed there, but bound to the offline node ${other}. Only if that node is gone for good, remove it: ${curl('-X DELETE', other)}`;
+  const query = provider === DEFAULT_PROVIDER ? '' : `?provider=${encodeURIComponent(provider)}`;
+  const body = word(JSON.stringify({ agent_name: name }));
+  return `it is listed there, but bound to no node. Bind it: ${curl(`-d ${body}`, here, `/agents${query}`)}`;
 }
 
 export type SkipOutcome =

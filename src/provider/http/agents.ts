@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { shallow } from '../../domain/provider/json.ts';
 import { name } from '../../domain/provider/names.ts';
-import { dialectOfRelease, releasesTwice } from '../dialect/dialect.ts';
+import { dialectOfRelease, isBrokerCleanup, releasesTwice } from '../dialect/dialect.ts';
 import { type Views, viewsOf } from '../dialect/views.ts';
 import {
   type Agent,
@@ -171,10 +171,17 @@ export async function postRelease({ engine, dispatcher, request }: Exchange): Pr
   const workspace = await workspaceCaller(engine, request);
   const body = await bodyOf(request, release);
   const dialect = dialectOfRelease(request, body);
-  const released = await releaseAgent(engine, { workspace, name: body.name, tokenHash: body.expected_token_hash });
+  const isCleanup = isBrokerCleanup(body);
+  const released = await releaseAgent(engine, {
+    workspace,
+    name: body.name,
+    tokenHash: body.expected_token_hash,
+    isCleanup,
+  });
   if (released.outcome === 'other_token') throw another('expected_token_hash');
-  if (released.outcome === 'unknown' || (released.outcome === 'released_before' && !releasesTwice(dialect)))
-    throw absent();
+  // A relay broker's worker is unknown if it is newer than a restored backup.
+  if (released.outcome === 'unknown' && !isCleanup) throw absent();
+  if (released.outcome === 'released_before' && !releasesTwice(dialect)) throw absent();
   if (released.outcome === 'released' && released.node !== undefined)
     await dispatchInvocation(engine, dispatcher, {
       workspace,
@@ -183,5 +190,6 @@ export async function postRelease({ engine, dispatcher, request }: Exchange): Pr
       input: { name: body.name },
       agent: { id: released.id, name: body.name },
     });
-  return ok(viewsOf(dialect, engine).release({ id: released.id, name: body.name }));
+  const id = released.outcome === 'unknown' ? body.name : released.id;
+  return ok(viewsOf(dialect, engine).release({ id, name: body.name }));
 }

@@ -21,7 +21,8 @@ const messages = {
   node_token_proof_required:
     'the node is there; show its token in X-Relaycast-Node-Token, or replace it by POST /v1/nodes/NAME/rotate-token',
   node_id_conflict: 'the node id belongs to another workspace',
-  node_name_conflict: 'another node of this workspace has that name',
+  node_name_conflict:
+    'another node of this workspace has that name; if it is gone for good, remove it by DELETE /v1/nodes/NAME',
 } as const;
 
 export async function postNodes({ engine, views, request }: Exchange): Promise<Response> {

@@ -10,6 +10,7 @@ import { deliveredMark } from '../engine/deliveries.ts';
 import { settleInvocation } from '../engine/invocations.ts';
 import type { Row } from '../storage/port.ts';
 import type { Attached } from './attached.ts';
+import { closeForgotten, isUnsettled } from './departures.ts';
 import { pageWith, remember, replay } from './replay.ts';
 import { type NodeState, storageCode } from './state.ts';
 import type { Highest } from './window.ts';
@@ -56,7 +57,7 @@ async function takeFrom(node: NodeState, waiting: readonly WaitingAck[]): Promis
     for (let from = 0; from < all.length; from += BATCH_ACKS) {
       const acks = all.slice(from, from + BATCH_ACKS);
       const take = (results: readonly (readonly Row[])[]) => note(node, attached, waiting, ackOutcome(acks, results));
-      const statements = acknowledging(node.engine, node.at(provider), acks);
+      const statements = acknowledging(node.engine, node.at(provider), acks, isUnsettled(node, attached, provider));
       if (!(await pageWith(node, attached, { statements, take }))) {
         const written = attached.unmarked;
         const marks = written.length > 0 ? [deliveredMark(node.engine, written)] : [];
@@ -71,6 +72,7 @@ async function takeFrom(node: NodeState, waiting: readonly WaitingAck[]): Promis
 }
 
 function note(node: NodeState, attached: Attached, waiting: readonly WaitingAck[], outcome: AckOutcome): void {
+  if (!outcome.isOnline) return closeForgotten(node, attached);
   for (const { agent, cursor } of outcome.cursors) attached.window.acknowledged(agent, cursor);
   for (const each of outcome.beyond) node.journal.tell('ack.dropped', { ...node.names(attached), ...each });
   for (const name of outcome.unknown) {

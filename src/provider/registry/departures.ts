@@ -6,6 +6,7 @@
  * nothing.
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import { closeCodes } from '../../domain/provider/codes.ts';
 import type { SocketEvent } from '../../machines/provider/provider-socket.machine.ts';
 import { disconnectProvider, restoreProvider } from '../engine/providers.ts';
 import type { Attached } from './attached.ts';
@@ -29,6 +30,33 @@ export function leave(node: NodeState, attached: Attached, event: SocketEvent): 
   if (!attached.inbound.hasAnswers) return;
   node.answering.add(attached.connection);
   node.host.background(node.queue.push(async () => void node.answering.delete(attached.connection)));
+}
+
+/** Closes a socket from our side. */
+export function closeSocket(
+  node: NodeState,
+  attached: Attached,
+  type: 'socket.closed' | 'queue.overflowed',
+  reason: keyof typeof closeCodes,
+): void {
+  if (type === 'queue.overflowed') node.journal.tell('socket.overloaded', node.names(attached));
+  leave(node, attached, { type, at: node.host.now() });
+  attached.socket.close(closeCodes[reason], reason.replaceAll('_', ' '));
+  node.host.background(node.queue.push(() => settleOwed(node)));
+}
+
+/** Whether a departure of another connection is unfinished. Its late write can set this provider offline for a moment. */
+export const isUnsettled = (node: NodeState, { connection }: Attached, provider: string): boolean =>
+  node.records.owed().some((owed) => owed.provider === provider && owed.connection !== connection);
+
+/**
+ * Closes a bound connection whose provider the database has as offline. The database was restored under it, so the
+ * sequences that both ends remember are wrong.
+ */
+export function closeForgotten(node: NodeState, attached: Attached): void {
+  if (attached.provider === undefined || isUnsettled(node, attached, attached.provider.name)) return;
+  node.journal.tell('provider.forgotten', node.names(attached));
+  closeSocket(node, attached, 'socket.closed', 'register_again');
 }
 
 /**

@@ -13,8 +13,9 @@ import { type AgentOutcome, deregisterAgent, recoverAgent, registerAgent } from 
 import { type Certificate, certify } from '../engine/certify.ts';
 import { syncInventory } from '../engine/inventory.ts';
 import { projectHeartbeat } from '../engine/providers.ts';
+import { markListedUnbound } from '../engine/stuck.ts';
 import type { Attached } from './attached.ts';
-import { lateKey } from './departures.ts';
+import { closeForgotten, lateKey } from './departures.ts';
 import { markProviderAgentsDeliveryReady, withdraw } from './readiness.ts';
 import { replay } from './replay.ts';
 import type { NodeState } from './state.ts';
@@ -60,8 +61,10 @@ export async function heartbeat(turn: Turn<HeartbeatFrame>): Promise<void> {
   const { node, attached, provider, frame } = turn;
   const projection = projectionOf(frame, node.host.now());
   if (!isProjectionDue(attached.projection, projection, node.limits)) return;
-  await bounded(turn, projectHeartbeat(node.engine, { ...at(turn), instance: provider.instance }, projection));
-  if (attached.isBound) attached.project(projection);
+  const instance = { ...at(turn), instance: provider.instance };
+  const isOnline = await node.bounded(projectHeartbeat(node.engine, instance, projection));
+  if (!isOnline) closeForgotten(node, attached);
+  else if (attached.isBound) attached.project(projection);
 }
 
 export async function agentRegister(turn: Turn<FrameOf<'agent.register'>>): Promise<void> {
@@ -121,7 +124,7 @@ export async function agentDeregister(turn: Turn<FrameOf<'agent.deregister'>>): 
     deregisterAgent(node.engine, at(turn), {
       agent: frame.agent_id,
       name: frame.name,
-      again: releasesTwice(attached.dialect),
+      isCleanup: releasesTwice(attached.dialect),
     }),
   );
   if (outcome.outcome === 'refused') return refuse(turn, outcome.code, `the agent was not released: ${outcome.code}`);
@@ -133,6 +136,11 @@ export async function inventory(turn: Turn<FrameOf<'inventory.sync'>>): Promise<
   const { node, attached, frame, id } = turn;
   const ready = new Set(attached.ready.agents());
   const outcome = await bounded(turn, syncInventory(node.engine, at(turn), frame.agents, ready));
+  const unbound = outcome.rejected
+    .filter(({ code }) => code === 'agent_location_conflict')
+    .map((each) => each.agent_id);
+  for (const stuck of await node.bounded(markListedUnbound(node.engine, at(turn), unbound)))
+    node.journal.tell('cursor.stuck', { ...node.names(attached), ...stuck });
   if (!holds(turn)) return;
   const reply: InventoryReply = {
     rebound_agents: outcome.rebound,

@@ -26,7 +26,7 @@ import {
   writeRegistration,
 } from '../engine/providers.ts';
 import type { Attached } from './attached.ts';
-import { lateKey, leave, settle } from './departures.ts';
+import { closeForgotten, lateKey, leave, settle } from './departures.ts';
 import { sendInvocations } from './invoking.ts';
 import { readyUndeclared, setProviderDeliveryReadiness } from './readiness.ts';
 import type { Owed } from './records.ts';
@@ -59,6 +59,7 @@ export async function register(node: NodeState, attached: Attached, frame: Regis
     node.refuse(attached, id, storageCode(error), 'the registration could not be stored');
     return settleOwnedBy(node, attached.connection);
   }
+  if (written.outcome === 'closed') return;
   await node.steps.at('register.written');
   if (written.outcome === 'no_node') {
     fail(node, request);
@@ -102,12 +103,15 @@ interface Stored {
   readonly row: ProviderBefore;
   readonly reply: Omit<RegisterReply, 'last_heartbeat_at'>;
 }
-type Written = { readonly outcome: 'no_node' } | Stored;
+type Written = { readonly outcome: 'no_node' } | { readonly outcome: 'closed' } | Stored;
 
 async function write(node: NodeState, { attached, frame, provider }: Request): Promise<Written> {
   const at = node.at(provider.name);
   const standing = await node.bounded(readStanding(node.engine, at));
   if (standing.node === undefined) return { outcome: 'no_node' };
+  // A second register would set the provider online, and keep what the connection remembers.
+  if (!standing.isOnline && attached.provider?.name === provider.name) closeForgotten(node, attached);
+  if (attached.isGone) return { outcome: 'closed' };
   const verdicts = judgeCapabilities(frame.capabilities, {
     taken: standing.taken,
     named: frame.provider !== undefined,

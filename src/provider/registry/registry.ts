@@ -4,14 +4,14 @@
  * rules that comments cite by number are in docs/reference/provider-protocol.md.
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
-import { closeCodes, type SendResult } from '../../domain/provider/codes.ts';
+import type { SendResult } from '../../domain/provider/codes.ts';
 import type { AckFrame, ClientFrame, FrameOf } from '../../domain/provider/frames.ts';
 import { isProjectionDue } from '../../domain/provider/liveness.ts';
 import type { ProviderId } from '../../domain/provider/names.ts';
 import type { SendableFrame } from '../../domain/provider/server-frames.ts';
 import { takeAcks, takeResult } from './answers.ts';
 import { Attached } from './attached.ts';
-import { closeOrphanedBindings, leave, settleOwed } from './departures.ts';
+import { closeOrphanedBindings, closeSocket, leave, settleOwed } from './departures.ts';
 import {
   agentDeregister,
   agentRecover,
@@ -61,12 +61,12 @@ export class NodeRegistry {
     if (attached === undefined || attached.isGone) return;
     const arrival = node.policy.arrival(attached, data, node.limits);
     if (arrival.outcome === 'refused') return node.refuse(attached, arrival.id, arrival.code, arrival.message);
-    if (arrival.outcome === 'too_big') return this.#closeSocket(attached, 'socket.closed', 'too_big');
+    if (arrival.outcome === 'too_big') return closeSocket(node, attached, 'socket.closed', 'too_big');
     attached.seen(node.host.now());
     const { frame } = arrival;
     if (isQuiet(node, attached, frame)) return;
     const handled = attached.inbound.admit(frame, (data as string).length, node.limits);
-    if (handled === undefined) return this.#closeSocket(attached, 'queue.overflowed', 'overloaded');
+    if (handled === undefined) return closeSocket(node, attached, 'queue.overflowed', 'overloaded');
     if (frame.type === 'node.register') attached.step({ type: 'register.asked', at: node.host.now() });
     const provider = node.policy.providerNameForConnection(attached);
     if (frame.type === 'delivery.ack') {
@@ -112,22 +112,13 @@ export class NodeRegistry {
   /** Closes every socket and records the departures. */
   async closeAll(reason: 'revoked' | 'shutting_down'): Promise<void> {
     for (const attached of [...this.#node.sockets.values()])
-      if (!attached.isGone) this.#closeSocket(attached, 'socket.closed', reason);
+      if (!attached.isGone) closeSocket(this.#node, attached, 'socket.closed', reason);
     await this.#node.queue.push(() => settleOwed(this.#node));
   }
 
   async stop(): Promise<void> {
     await this.closeAll('shutting_down');
     this.#node.host.setAlarm(null);
-  }
-
-  /** Closes a socket from our side. */
-  #closeSocket(attached: Attached, type: 'socket.closed' | 'queue.overflowed', reason: keyof typeof closeCodes): void {
-    const node = this.#node;
-    if (type === 'queue.overflowed') node.journal.tell('socket.overloaded', node.names(attached));
-    leave(node, attached, { type, at: node.host.now() });
-    attached.socket.close(closeCodes[reason], reason.replaceAll('_', ' '));
-    node.host.background(node.queue.push(() => settleOwed(node)));
   }
 
   #restore(socket: NodeSocket): void {

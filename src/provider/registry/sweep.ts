@@ -102,7 +102,9 @@ async function review(node: NodeState, attached: Attached, at: ProviderAt, agent
 
 function adviceFor({ agentId, isRestored }: Stuck, attached: Attached): string {
   if (attached.ready.of(agentId).hasTag('ready')) return 'check the agent, or skip the delivery';
-  return isRestored ? RESUME_ADVICE : 'its provider has not listed the agent, so it is sent nothing';
+  return isRestored
+    ? RESUME_ADVICE
+    : 'its provider has not listed the agent, so it is sent nothing: start the agent there, or release it';
 }
 
 /** Keeps the window if all its rows are marked as delivered, so that later sweeps begin above them. */

@@ -98,22 +98,21 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       const peer = await site.open();
       await peer.ask(site.registerFrame());
       await stage.trouble(site.at, {
-        match: "SET status = 'online', handlers_live = ?",
+        match: 'SET handlers_live = ?',
         kind: 'hang',
         times: 1,
-        hangMs: 5_000,
+        hangMs: 8_000,
       });
       expect(await peer.ask({ type: 'node.heartbeat', active_agents: 0, handlers_live: 3 })).toMatchObject({
         code: 'storage_timeout',
       });
-      await stage.sql(sql('UPDATE node_providers SET last_heartbeat_at = 7 WHERE node_id = ?', site.node));
       peer.close();
       await until(async () => (await site.providerRow('broker'))?.status === 'offline', 'the provider goes offline');
-      await until(async () => (await site.providerRow('broker'))?.last_heartbeat_at !== 7, 'the heartbeat lands');
-      await until(
-        async () => (await site.providerRow('broker'))?.status === 'offline',
-        async () => ({ provider: await site.providerRow('broker'), object: await stage.objectDump(site.at) }),
-      );
+      // The heartbeat's batch computes the node's load anew.
+      await stage.sql(sql('UPDATE nodes SET load = 7 WHERE id = ?', site.node));
+      const node = async () => (await site.rows('SELECT load FROM nodes WHERE id = ?', site.node))[0];
+      await until(async () => (await node())?.load !== 7, 'the heartbeat lands');
+      expect(await site.providerRow('broker')).toMatchObject({ status: 'offline', handlers_live: 0 });
     });
 
     it('a provider’s registration write that lands late does not overwrite the newer registration of its successor', async () => {

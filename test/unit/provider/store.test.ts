@@ -133,7 +133,9 @@ it('only an agent’s own node can report a delivery as undeliverable, once; its
     statuses.push(await call('/v1/agents/a0/undeliverable', { seq: 2 }, token));
   expect([statuses, logged]).toEqual([[403, 403, 200, 200], ['delivery.skipped']]);
   const ack = { agent: 'a0', upTo: 2, written: 3, writtenTo: column('SELECT id FROM agents')[0] };
-  await engine.storage.batch(acknowledging(engine, { workspace: workspace.id, node: 'n1', provider: 'broker' }, [ack]));
+  await engine.storage.batch(
+    acknowledging(engine, { workspace: workspace.id, node: 'n1', provider: 'broker' }, [ack], true),
+  );
   expect(column('SELECT status FROM deliveries ORDER BY seq')).toEqual(['acked', 'dead_lettered', 'queued']);
   await retained();
   expect(column("SELECT data ->> 'text' FROM messages")).toEqual(['unread']);
@@ -148,7 +150,7 @@ async function acking() {
   const ack = async (given: object[], where = {}) => {
     const acks = given.map((each) => ({ agent: 'a0', written: 0, writtenTo: null, ...each }));
     const at = { workspace: workspace.id, node: 'n1', provider: 'broker', ...where };
-    return ackOutcome(acks, await engine.storage.batch(acknowledging(engine, at, acks)));
+    return ackOutcome(acks, await engine.storage.batch(acknowledging(engine, at, acks, true)));
   };
   const statuses = (agent = id) => column(`SELECT status FROM deliveries WHERE agent_id = '${agent}' ORDER BY seq`);
   return { id, otherId, ack, statuses };
@@ -163,6 +165,7 @@ it('an ack does not count for a post that was never sent to that agent', async (
       cursors: [{ agent: id, cursor: 0 }],
       beyond: [{ agent: 'a0', upTo: 2, cursor: 0 }],
       unknown: [],
+      isOnline: true,
     });
   }
   expect(statuses()).toEqual(UNTOUCHED);
@@ -181,7 +184,7 @@ it.each([{ provider: 'other' }, { node: 'n2' }, { workspace: 'other' }])(
   'an ack from %j does not count for the agent of another provider',
   async (where) => {
     const { ack, statuses } = await acking();
-    expect(await ack([{ upTo: 1 }], where)).toEqual({ cursors: [], beyond: [], unknown: ['a0'] });
+    expect(await ack([{ upTo: 1 }], where)).toEqual({ cursors: [], beyond: [], unknown: ['a0'], isOnline: true });
     expect(statuses()).toEqual(UNTOUCHED);
   },
 );
