@@ -77,43 +77,49 @@ it('a database that is no backup keeps its ids: after a crash, a stop, a copy of
   await keepsIds();
 });
 
-it('a restore gives new ids, once, to the agents that a relay broker may have cursors for, and loses nothing of them', async () => {
-  const before = ids();
-  const { token } = (await plane.api('agents/relay/rotate-token', {})).data;
-  await manual('Backup');
-  await stop();
-  await manual('Restore');
-  // The guide has a key rotated before the server starts.
-  plane.key = (await ws.run(['hosted', 'workspace', 'rotate', 'acme', '--db', plane.db, '--json'])).json().key;
-  expect(changedSince(before)).toEqual(['relay', 'removed']);
-  const restored = ids();
-  // On D1, no start of a server follows that would record the end of these connections.
-  for (const table of ['nodes', 'node_providers', 'agents'])
-    expect(plane.rows(`SELECT name FROM ${table} WHERE status = 'online' AND name <> 'sdk'`)).toEqual([]);
-  await plane.serve();
-  expect([ids(), plane.rows('PRAGMA foreign_key_check')]).toEqual([restored, []]);
-  await ws.said(plane.server, 'agents that get nothing yet: 2, because the database was restored');
-  const recorded = `SELECT detail ->> 'old_id' AS id FROM workspace_events WHERE subject = '${restored.relay}'`;
-  expect(plane.rows(recorded)).toEqual([{ id: before.relay }]);
-  expect((await plane.api('agent', undefined, { token })).data.id).toBe(restored.relay);
-  expect((await plane.api('channels/general/messages', ownPost)).status).toBe(200);
+it.each([
+  ['the manual’s restore', () => manual('Restore')],
+  ['a backup that cp has put in place', () => ws.shell('rm hosted.db-wal hosted.db-shm; cp hosted.backup hosted.db')],
+])(
+  '%s gives new ids, once, to the agents that a relay broker may have cursors for, and loses nothing of them',
+  async (_, restore) => {
+    const before = ids();
+    const { token } = (await plane.api('agents/relay/rotate-token', {})).data;
+    await manual('Backup');
+    await stop();
+    await restore();
+    // The guide has a key rotated before the server starts.
+    plane.key = (await ws.run(['hosted', 'workspace', 'rotate', 'acme', '--db', plane.db, '--json'])).json().key;
+    expect(changedSince(before)).toEqual(['relay', 'removed']);
+    const restored = ids();
+    // On D1, no start of a server follows that would record the end of these connections.
+    for (const table of ['nodes', 'node_providers', 'agents'])
+      expect(plane.rows(`SELECT name FROM ${table} WHERE status = 'online' AND name <> 'sdk'`)).toEqual([]);
+    await plane.serve();
+    expect([ids(), plane.rows('PRAGMA foreign_key_check')]).toEqual([restored, []]);
+    await ws.said(plane.server, 'agents that get nothing yet: 2, because the database was restored');
+    const recorded = `SELECT detail ->> 'old_id' AS id FROM workspace_events WHERE subject = '${restored.relay}'`;
+    expect(plane.rows(recorded)).toEqual([{ id: before.relay }]);
+    expect((await plane.api('agent', undefined, { token })).data.id).toBe(restored.relay);
+    expect((await plane.api('channels/general/messages', ownPost)).status).toBe(200);
 
-  const peer = await connect('relay');
-  const list = (id) => peer.ask({ type: 'inventory.sync', agents: [{ agent_id: id, name: 'relay' }] });
-  peer.send({ type: 'delivery.ack', agent: 'relay', up_to_seq: 1 });
-  expect((await list(before.relay)).data.rejected_agents).toEqual([
-    { agent_id: before.relay, code: 'agent_not_found' },
-  ]);
-  expect(plane.cursor('relay')).toBe(0);
-  await plane.api('channels/general/messages', { text: 'new' });
-  await list(restored.relay);
-  await peer.delivered('relay', [1, 2]);
-  const values = { 'Bearer KEY': `Bearer ${plane.key}`, 'URL/': `${plane.url}/` };
-  const { stdout } = await new Runbook('provider-plane.md', values).run('Who gets nothing', ws);
-  const [agents, offline] = stdout.split(/(?=\{"ok")/).map((text) => JSON.parse(text).data);
-  expect(agents.filter(({ advice }) => advice)).toMatchObject([{ name: 'removed' }]);
-  expect(offline.map(({ name }) => name)).toEqual(['legacy', 'other']);
-});
+    const peer = await connect('relay');
+    const list = (id) => peer.ask({ type: 'inventory.sync', agents: [{ agent_id: id, name: 'relay' }] });
+    peer.send({ type: 'delivery.ack', agent: 'relay', up_to_seq: 1 });
+    expect((await list(before.relay)).data.rejected_agents).toEqual([
+      { agent_id: before.relay, code: 'agent_not_found' },
+    ]);
+    expect(plane.cursor('relay')).toBe(0);
+    await plane.api('channels/general/messages', { text: 'new' });
+    await list(restored.relay);
+    await peer.delivered('relay', [1, 2]);
+    const values = { 'Bearer KEY': `Bearer ${plane.key}`, 'URL/': `${plane.url}/` };
+    const { stdout } = await new Runbook('provider-plane.md', values).run('Who gets nothing', ws);
+    const [agents, offline] = stdout.split(/(?=\{"ok")/).map((text) => JSON.parse(text).data);
+    expect(agents.filter(({ advice }) => advice)).toMatchObject([{ name: 'removed' }]);
+    expect(offline.map(({ name }) => name)).toEqual(['legacy', 'other']);
+  },
+);
 
 it('a running link goes on by itself with an agent to which a restore gives a new id', async (test) => {
   await manual('Backup');

@@ -43,7 +43,7 @@ describe.concurrent.each([
   ['Node.js', onNode],
   ['workerd', onWorkerd],
 ])('a restored hosted server on %s', { timeout: 600_000 }, (runtime, open) => {
-  it('marks nothing as acknowledged for a relay broker that kept running, and its worker gets all once it is resumed', async (test) => {
+  it('marks nothing as acknowledged for a relay broker that kept running, and its worker gets all once it is removed and resumed', async (test) => {
     const ws = new Workstation({ ...bounds, ...WRANGLER_ENV, CI: 'true' });
     const plane = new HostedPlane(ws);
     const { serve, backUp, restore } = open(ws, plane);
@@ -62,10 +62,12 @@ describe.concurrent.each([
     const worker = async () => (await plane.api('agents/w')).data;
     const acknowledged = (seq: number) =>
       broker.until(async () => (await worker()).delivery_ack_seq === seq, `the cursor ${seq}`);
+    const members = async (channel: string) =>
+      (await plane.api(`channels/${channel}/members`)).data.map(({ name }) => name);
     const isConnected = async () => (await broker.call('GET', '/health')).nodeConnected;
 
     /** Half of the texts are posted before the relay broker has connected again. */
-    async function restoreAndPost(texts: string[]) {
+    async function restoreAndPost(texts: string[], free: () => Promise<void>) {
       const shown = broker.record('w');
       proxy.refuse(true);
       proxy.drop();
@@ -86,12 +88,23 @@ describe.concurrent.each([
       await broker.until(() => /(delivery 2|cursor\.stuck).*was restored/.test(plane.server.stderr()), 'the warning');
       if (runtime === 'Node.js') expect(plane.server.stderr()).toContain(`get nothing yet: 1, because ${ADVICE}`);
 
-      await broker.stop();
-      await broker.start();
+      await free();
       await broker.resume('w', ws);
       await acknowledged(2 + texts.length);
       expect(broker.record('w')).toEqual(posts('held', ...texts));
       expect(Object.keys(await worker())).not.toContain('advice');
+      expect(await members('engineering')).not.toContain('w');
+    }
+
+    /** The name of a worker is free only once the server has accepted both steps of its cleanup. */
+    async function removeWorkers() {
+      for (const name of ['w', 'newer']) await broker.call('DELETE', `/api/spawned/${name}`, {});
+      await broker.spawn('newer');
+    }
+
+    async function restart() {
+      await broker.stop();
+      await broker.start();
     }
 
     await broker.start();
@@ -103,11 +116,16 @@ describe.concurrent.each([
     await post('held');
     await broker.shown('w', 'held');
     await backUp();
+    proxy.release();
+    await broker.spawn('newer');
     await post('after the backup', 'the last');
     await broker.shown('w', 'the last');
-    await restoreAndPost(upTo(8).map((nth) => `new ${nth}`));
+    await restoreAndPost(
+      upTo(8).map((nth) => `new ${nth}`),
+      removeWorkers,
+    );
     // Both servers run the same SQL, and each command of wrangler takes seconds.
-    if (runtime === 'Node.js') await restoreAndPost(['second restore 1', 'second restore 2']);
+    if (runtime === 'Node.js') await restoreAndPost(['second restore 1', 'second restore 2'], restart);
   });
 });
 
@@ -119,13 +137,12 @@ it.concurrent('a relay broker on a new machine resumes its worker from a backup 
   unpack('hosted-backup-f0fef52.tgz', ws.root);
   const { key, token } = JSON.parse(readFileSync(join(ws.root, 'expected.json'), 'utf8'));
   const plane = Object.assign(new HostedPlane(ws), { key });
-  await onNode(ws, plane).restore();
+  const guide = new Runbook('provider-plane.md');
+  await guide.run('Restore', ws);
   await plane.serve();
   await ws.said(plane.server, ADVICE);
   await plane.api('channels/general/messages', { text: 'new' });
-  // The old machine had these names.
-  await plane.api('nodes/desk', undefined, { method: 'DELETE' });
-  await plane.api('agents/release', { name: 'desk' });
+  await guide.run('Restore', ws, { values: { 'Bearer KEY': `Bearer ${key}`, 'URL/': `${plane.url}/` } });
   const broker = new RelayBroker({ version: '12.4.1', url: plane.url, key });
   test.onTestFinished(() => broker.dispose());
   await broker.start();
