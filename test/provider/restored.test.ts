@@ -275,5 +275,25 @@ describe.each([
       await list();
       await peer.delivered('ann', [1]);
     });
+
+    it('the mark goes when the agent is bound, or its node returns, so that a later cause gets its own warning', async () => {
+      const node = { node_id: `new_${site.node}`, name: 'new', kind: 'ws', role: 'broker', version: '1' };
+      const other = await Peer.open(site.stage.url, String((await site.api('POST', '/v1/nodes', node)).data.token));
+      await other.ask({ ...site.registerFrame(), node_id: node.node_id });
+      const own = await registered();
+      const agents = [
+        { name: 'ann', id: await site.agent(own, 'ann') },
+        { name: 'bob', id: String((await site.api('POST', '/v1/agents', { name: 'bob' })).data.id) },
+      ];
+      const stuck = () => Promise.all(agents.map(async ({ name }) => 'stuck' in (await shown(name))));
+      await own.ask({ type: 'node.deregister' });
+      await site.post('waits');
+      await site.inventory(other, agents);
+      other.cut();
+      expect(await stuck()).toEqual([true, true]);
+      await registered();
+      await site.api('POST', '/v1/nodes/new/agents', { agent_name: 'bob' });
+      expect(await stuck()).toEqual([false, false]);
+    });
   });
 });

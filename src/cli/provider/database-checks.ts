@@ -10,8 +10,8 @@ export function assertOurs(database: DatabaseSync): void {
 }
 
 /** `quick_check` is not enough, because it does not compare an index with its table. @throws Error with the first fault */
-export function assertSound(database: DatabaseSync): void {
+export function assertSound(database: DatabaseSync, subject: string): void {
   const verdict = String(database.prepare('PRAGMA integrity_check(1)').get()?.integrity_check).replaceAll('\n', ' ');
   if (verdict !== 'ok')
-    throw new Error(`the database is damaged: ${verdict} (docs/reference/provider-protocol.md#a-damaged-database)`);
+    throw new Error(`${subject} is damaged: ${verdict} (docs/reference/provider-protocol.md#a-damaged-database)`);
 }

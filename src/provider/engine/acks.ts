@@ -43,7 +43,7 @@ const knownAcks = (at: ProviderAt, acks: readonly Ack[]): Statement =>
 
 /**
  * Builds five statements for the caller's batch. Of several acks for one agent, the highest valid one counts.
- * @param assumeOnline The provider counts as online, whatever its row says.
+ * @param assumeOnline Ignores the provider's row, which a late write may have set offline by mistake.
  */
 export function acknowledging(
   engine: Engine,

@@ -106,7 +106,7 @@ export async function recoverAgent(
 /**
  * Releases an agent of this provider: it goes offline, its binding becomes inactive, its pending deliveries are
  * dead-lettered, and its name is free again. A relay broker's cleanup succeeds without a release if the agent is released
- * already, is unknown, or awaits resuming. The last two follow a restore, and a refusal would block the worker's name.
+ * already, is unknown, or awaits resuming. A refusal would make the broker block the worker's name.
  */
 export async function deregisterAgent(
   engine: Engine,

@@ -191,7 +191,7 @@ export async function bindAgent(
   const [, bound] = await engine.storage.batch([
     sql`UPDATE agents SET location_type = 'via_node', location_node_id = ${node}, provider_name = ${provider},
         origin_node_id = coalesce(origin_node_id, ${node}),
-        session_ref = coalesce(${request.session ?? null}, session_ref), last_seen_at = ${now}
+        session_ref = coalesce(${request.session ?? null}, session_ref), last_seen_at = ${now}, stuck_seq = NULL
       WHERE id = ${id} AND released_at IS NULL AND location_type = 'self_connected'`,
     sql`INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, status, created_at, updated_at)
       SELECT ${engine.newId('bind')}, workspace_id, id, location_node_id, 'active', ${now}, ${now} FROM agents

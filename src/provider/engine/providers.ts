@@ -10,6 +10,7 @@ import { listed, numberIn, type Row, type Statement, sql, textIn } from '../stor
 import { isAgentOf } from './agents.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { dispatchedTo, OPEN } from './invocations.ts';
+import { unstuckOnReturn } from './stuck.ts';
 
 /** A provider row before a registration. It is restored if the registration fails. */
 export interface ProviderBefore {
@@ -90,6 +91,7 @@ export async function writeRegistration(engine: Engine, registration: Registrati
   const { workspace, node, provider, instance, advertised } = registration;
   const now = seconds(engine);
   await engine.storage.batch([
+    unstuckOnReturn(registration),
     sql`INSERT INTO node_providers
         (id, workspace_id, node_id, name, instance_id, capabilities, status, last_heartbeat_at, created_at)
       VALUES (${engine.newId('prv')}, ${workspace}, ${node}, ${provider}, ${instance}, ${listed(advertised)},

@@ -5,7 +5,7 @@ import { numberIn, type Statement, type Storage, sql } from '../storage/port.ts'
 export const awaitsResuming: Statement = sql`(id GLOB 'agent_restored_*' AND last_seen_at IS NULL)`;
 
 export const RESUME_ADVICE =
-  'the database was restored: restart the relay broker, and resume the agent with its token, or release it (docs/provider-plane.md#restore)';
+  'the database was restored: restart the relay broker, and resume the agent with its token, or release the agent (docs/provider-plane.md#restore)';
 
 export async function countUnresumed(storage: Storage): Promise<number> {
   const [row] = await storage.query(

@@ -61,7 +61,8 @@ export async function markStuck(engine: Engine, at: ProviderAt, connectedAt: num
 
 /**
  * Marks agents that a provider lists although they are not bound to it, if a message waits and they are on no connected
- * node. Returns the ones that are new. A mark from before the last heartbeat of the agent's node had another cause.
+ * node. Returns the ones that are new. A mark from the time when the agent's node was connected is replaced, because
+ * its warning named another cause.
  */
 export async function markListedUnbound(
   engine: Engine,
@@ -81,15 +82,20 @@ export async function markListedUnbound(
   return rows.map((row) => ({ ...stuckOf(row), advice: bindingAdvice(row, at.provider) }));
 }
 
+/** Removes those marks from the agents of an offline node that connects again, so that they hide no later warning. */
+export const unstuckOnReturn = ({ node }: ProviderAt): Statement =>
+  sql`UPDATE agents SET stuck_seq = NULL WHERE location_node_id = ${node} AND released_at IS NULL AND stuck_seq NOT NULL
+    AND stuck_since >= (SELECT last_heartbeat_at FROM nodes WHERE nodes.id = ${node} AND nodes.status = 'offline')`;
+
 /** The request after which the provider's next inventory is accepted for this agent. */
 function bindingAdvice({ name, bound_to: other, listed_by: here }: Row, provider: string): string {
   const curl = (options: string, node: unknown, rest = ''): string =>
     `curl -H 'Authorization: Bearer KEY' ${options} ${word(`URL/v1/nodes/${encodeURIComponent(String(node))}${rest}`)}`;
   if (other !== null)
-    return `it is listed there, but bound to the offline node ${other}. Only if that node is gone for good, remove it: ${curl('-X DELETE', other)}`;
+    return `this node lists the agent, but the agent is bound to the offline node ${other}. Only if that node is gone for good, remove it: ${curl('-X DELETE', other)}`;
   const query = provider === DEFAULT_PROVIDER ? '' : `?provider=${encodeURIComponent(provider)}`;
   const body = word(JSON.stringify({ agent_name: name }));
-  return `it is listed there, but bound to no node. Bind it: ${curl(`-d ${body}`, here, `/agents${query}`)}`;
+  return `this node lists the agent, but the agent is not bound to it. To bind it: ${curl(`-d ${body}`, here, `/agents${query}`)}`;
 }
 
 export type SkipOutcome =

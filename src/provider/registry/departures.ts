@@ -45,7 +45,10 @@ export function closeSocket(
   node.host.background(node.queue.push(() => settleOwed(node)));
 }
 
-/** Whether a departure of another connection is unfinished. Its late write can set this provider offline for a moment. */
+/**
+ * Whether the provider's departure from another connection is still being stored. That write can land after the provider
+ * has reconnected, and the row then says offline until `settle` corrects it.
+ */
 export const isUnsettled = (node: NodeState, { connection }: Attached, provider: string): boolean =>
   node.records.owed().some((owed) => owed.provider === provider && owed.connection !== connection);
 

@@ -109,7 +109,7 @@ async function write(node: NodeState, { attached, frame, provider }: Request): P
   const at = node.at(provider.name);
   const standing = await node.bounded(readStanding(node.engine, at));
   if (standing.node === undefined) return { outcome: 'no_node' };
-  // A second register would set the provider online, and keep what the connection remembers.
+  // A repeated register keeps the connection's sequences, so it must not set a restored provider online.
   if (!standing.isOnline && attached.provider?.name === provider.name) closeForgotten(node, attached);
   if (attached.isGone) return { outcome: 'closed' };
   const verdicts = judgeCapabilities(frame.capabilities, {

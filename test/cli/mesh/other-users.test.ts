@@ -305,6 +305,8 @@ it('a hosted database keeps its owner when root restores it, and a missing one g
   expect(await restore(root, at('other.db'))).toEqual([SERVICE, STRANGER, 0o640]);
   // The service cannot give a file to that group, and its own group must not gain the right to read.
   expect(await restore(service, db)).toEqual([SERVICE, SERVICE, 0o600]);
+  chownSync(db, STRANGER, SERVICE);
+  expect((await ran(1, service, 'hosted', 'restore', db, '--db', db)).stderr).toContain('belongs to another user');
 });
 
 it('a service starts on volumes that root has mounted at .cotal and at the store', LONG, async () => {

@@ -171,7 +171,8 @@ it.each([
   ['a text', () => writeFileSync(at('bad'), 'text '.repeat(1000)), 'bad', 'bad: file is not a database'],
   ['another database', () => change('bad', 'DROP TABLE deliveries'), 'bad', 'bad: it is not a database of'],
   ['a later release’s', () => change('bad', "INSERT INTO schema_migrations VALUES ('9999')"), 'bad', 'is newer'],
-  ['a damaged index', () => damageIndex('bad'), 'bad', 'damaged: row 1 missing from index planted'],
+  ['a damaged index', () => damageIndex('bad'), 'bad', 'bad: it is damaged: row 1 missing from index planted'],
+  ['the temporary copy', () => cpSync(at('bad'), at('hosted.db-restore.tmp')), 'hosted.db-restore.tmp', 'rename the'],
   ['a file that lacks its last bytes', cutLongMessage, 'bad', 'bad: it is cut short'],
 ])('%s is refused, and no file changes', async (_, spoil, argument, reason) => {
   cpSync(at('hosted.backup'), at('bad'));
