@@ -90,7 +90,7 @@ async function questionOf(request: IncomingMessage): Promise<string> {
 
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
   try {
-    // Not `manager.ready()`: that waits until the old process has gone, and a standby can run tasks.
+    // Not `manager.ready()`: that waits until the old process has stopped its daemon, and a standby can run tasks.
     if (request.url === '/health') response.end('ok');
     else if (request.method === 'POST') response.end(await runTask(await questionOf(request)));
     else response.writeHead(404).end();

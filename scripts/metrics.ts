@@ -25,7 +25,7 @@ taken, the process warns, runs without metrics, and opens the port once it is fr
 
 - \`/metrics\`: the metrics below, in the Prometheus format, and those of Node.js (\`process_*\`, \`nodejs_*\`)
 - \`/healthz\`: 200 while the process is running normally
-- \`/readyz\`: 200 while it is serving, certain of its lease, and able to fan out posts
+- \`/readyz\`: 200 while it is serving, certain of its lease, and able to fan out posts. With a daemon and a manager in one process, only the daemon counts.
 
 There are [alerts and a dashboard](../running.md#alerts) for them. Channels are never labels. A gauge with the label \`agent\` has a time series
 for each agent that has such posts at the moment; \`plane3_stalled_worker_seconds\` has at most 50. A counter has no labels until it has counted something.

@@ -73,6 +73,7 @@ const healthy = {
   ...Object.fromEntries([daemon, standby, manager, link].map((job) => [`up{${job}}`, always(1)])),
   ...Object.fromEntries([daemon, manager, link].map((job) => [`plane3_ready{${job}}`, always(1)])),
   [`plane3_ready{${standby}}`]: always(0),
+  [`plane3_manager_ready{${manager}}`]: always(1),
   [`plane3_lease_held{${daemon}}`]: always(1),
   [`plane3_lease_held{${standby}}`]: always(0),
   [`process_start_time_seconds{${daemon}}`]: always(-DAY),
@@ -82,7 +83,11 @@ const healthy = {
   [`plane3_credential_lifetime_seconds{${standby}, name="delivery"}`]: always(7 * DAY),
   [`plane3_credential_expiry_seconds{${daemon}, name="delivery"}`]: always(DAY / 2),
 };
-const dead = (job: string) => ({ [`up{${job}}`]: during(1, 0), [`plane3_ready{${job}}`]: during(1, 'gone') });
+const dead = (job: string) => ({
+  [`up{${job}}`]: during(1, 0),
+  [`plane3_ready{${job}}`]: during(1, 'gone'),
+  ...(job === manager && { [`plane3_manager_ready{${job}}`]: during(1, 'gone') }),
+});
 const of = (name: string, values: string, labels = daemon) => ({ [`plane3_${name}{${labels}}`]: values });
 const bob = `${daemon}, agent="local.bob"`;
 const restarted = { [`process_start_time_seconds{${daemon}}`]: '_x10 600x90' };
@@ -102,6 +107,7 @@ const faults: [string, Record<string, string>, ...alerts: string[]][] = [
     { [`up{${daemon}}`]: during(1, 'gone'), [`up{${standby}}`]: during(1, 'gone') },
     'NoDaemonReady',
   ],
+  ['a manager that cannot serve', of('manager_ready', during(1, 0), manager), 'NoManagerReady'],
   ['a dead standby', { [`up{${standby}}`]: during(1, 0) }, 'DaemonDown'],
   [
     "the loss of the workspace's machine",

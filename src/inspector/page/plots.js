@@ -51,8 +51,11 @@ let before;
 /** @param {Overview | undefined} now */
 export function plotRates(now) {
   for (const name of /** @type {const} */ (['posts', 'confirmations'])) {
+    // The counters of an embedded daemon begin at 0 again with each of its runs.
     rates[name](
-      now && before && now.at > before.at ? (1_000 * (now[name] - before[name])) / (now.at - before.at) : undefined,
+      now && before && now.at > before.at && now[name] >= before[name]
+        ? (1_000 * (now[name] - before[name])) / (now.at - before.at)
+        : undefined,
     );
   }
   before = now;

@@ -177,6 +177,7 @@ describe('one mesh without a manager, whose daemon is stopped in the end', () =>
     expect((await fetch(`${door}/healthz`)).status).toBe(200);
     const metrics = await (await fetch(`${door}/metrics`)).text();
     expect(metrics).toMatch(/^plane3_ready 1$/m);
+    expect(metrics).toMatch(/^plane3_manager_ready 1$/m);
     expect(metrics).toMatch(/^plane3_lease_held 1$/m);
     expect(metrics).toMatch(/^plane3_actors\{machine="manager",state="\S+"\} 1$/m);
     manager.kill('SIGTERM');

@@ -61,11 +61,16 @@ export const samples = samplesOf(hostMachine, {
     },
     {
       clause: 'HO2',
-      says: 'a host serves exactly while each of its parts has last reported that it serves',
-      when: (step) => step.received('part.serving', 'part.paused') && step.before.tagged('up'),
+      says: 'a host serves exactly while its daemon serves, and its manager serves or stands by; without a daemon, while its manager serves',
+      when: (step) => step.received('part.serving', 'part.standby', 'part.paused') && step.before.tagged('up'),
       holds: ({ before: { context }, after, fact }) => {
-        const serves = (name) => (name === fact.name ? fact.type === 'part.serving' : context.serving.includes(name));
-        return after.tagged('serving') === context.running.every(serves) || 'its tag is wrong';
+        const isAbout = (name) => name === fact.name && fact.type !== 'part.standby';
+        const serves = (name) => (isAbout(name) ? fact.type === 'part.serving' : context.serving.includes(name));
+        const standsBy = fact.name === 'manager' ? fact.type === 'part.standby' : context.standsBy;
+        const isRight = context.running.includes('delivery')
+          ? serves('delivery') && (serves('manager') || standsBy)
+          : serves('manager');
+        return after.tagged('serving') === isRight || 'its tag is wrong';
       },
     },
     {
@@ -130,8 +135,8 @@ export const samples = samplesOf(hostMachine, {
     },
     {
       clause: 'HO7',
-      says: 'a host takes its manager for a standby from that report until the manager pauses',
-      when: (step) => step.received('part.standby', 'part.paused') && step.before.tagged('up'),
+      says: 'a host takes its manager for a standby from that report until the manager serves or pauses',
+      when: (step) => step.received('part.standby', 'part.serving', 'part.paused') && step.before.tagged('up'),
       holds: ({ before, after, fact }) =>
         after.context.standsBy === (fact.name === 'manager' ? fact.type === 'part.standby' : before.context.standsBy) ||
         'it does not',

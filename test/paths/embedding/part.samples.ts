@@ -120,6 +120,12 @@ export const samples = samplesOf(partMachine, {
     },
     {
       clause: 'PT5',
+      says: 'a standby that takes over reports no pause, so its host keeps the tag `serving`',
+      when: (step) => step.received('run.serving') && step.before.is('Running.StandingBy'),
+      holds: ({ reported }) => !reported('part.paused') || 'it does',
+    },
+    {
+      clause: 'PT5',
       says: 'an embedded part reports when it ceases to serve',
       when: (step) => step.received('run.paused', 'run.ended', 'stop.requested') && step.before.tagged('serving'),
       holds: ({ after, reported }) => (!after.tagged('serving') && !!reported('part.paused')) || 'it does not',
