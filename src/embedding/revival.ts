@@ -13,7 +13,7 @@ import type { ResolvedHostOptions } from './options.ts';
 
 /**
  * Does not wait long for a store of the program's, and only logs its failures: the store may still have what the daemon needs.
- * @throws Plane3Error `start.store` if the host's own daemon would get the credentials of another space.
+ * @throws Plane3Error `start.store` if the host's own daemon would get damaged credentials, or those of another space.
  */
 export async function reviveCredentials({ root, space, daemon, store, journal }: ResolvedHostOptions): Promise<void> {
   const revive = async (): Promise<void> => {

@@ -12,7 +12,8 @@ export const storeIdentitySchema = z.discriminatedUnion('kind', [
 ]);
 /**
  * Identifies a secret store: the files of the workspace `root`, or a store of your own, for which `coordinate` is any
- * text that names it, such as its URL. Messages show a URL without its login and query.
+ * text that names it, such as its URL. Messages show a plain name or path, and a URL without its login and query.
+ * They show any other text, such as a connection string, as `***`.
  */
 export type StoreIdentity = z.infer<typeof storeIdentitySchema>;
 
@@ -20,9 +21,18 @@ export type StoreIdentity = z.infer<typeof storeIdentitySchema>;
 export const exactName = (identity: StoreIdentity): string =>
   identity.kind === 'fs' ? identity.root : `injected ${identity.coordinate}`;
 
+/** A name, an absolute path and a URL. In any other text, such as a connection string, a password may be anywhere. */
+const PLAIN_FORMS = [
+  /^([\w.-]+:\d+(?=\/|$))?[\p{L}\w./~-]*$/u,
+  /^\/[\p{L}\w./~ -]*$/u,
+  /^[\w+]+:\/\/([^\s/?#;,=]*@)?([\w.-]*|\[[\da-f:]+\])(:\d+)?(\/[\p{L}\w%./~-]*)?(\?.*)?$/u,
+];
+
 /** Name of the store for messages. */
-export const storeName = (identity: StoreIdentity): string =>
-  identity.kind === 'fs' ? identity.root : withoutSecrets(identity.coordinate);
+export function storeName(identity: StoreIdentity): string {
+  if (identity.kind === 'fs') return identity.root;
+  return PLAIN_FORMS.some((form) => form.test(identity.coordinate)) ? withoutSecrets(identity.coordinate) : '***';
+}
 
 /** The name for a message that compares two stores. It marks a program's own store as "injected". */
 const kindAndName = (identity: StoreIdentity): string =>
@@ -75,7 +85,7 @@ export function judgeProof(read: ProofReading): ProofVerdict {
   const [ourName, theirName] = [kindAndName(ours), kindAndName(answer.identity)];
   const mismatch = (theirs: string): ProofVerdict => ({ kind: 'mismatched', ours: ourName, theirs });
   if (!isSame(answer.identity, ours))
-    return mismatch(theirName === ourName ? `${theirName} with another login or query` : theirName);
+    return mismatch(theirName === ourName ? `${theirName} with another text in its hidden part` : theirName);
   if (!read.isAttested) return mismatch(`${ourName} with another delivery credential in it`);
   return { kind: 'matched', incarnation: answer.incarnation };
 }

@@ -1,11 +1,15 @@
 /** A manager and a daemon that keep the daemon's credentials in a program's own secret store, and the checks of that. */
+import { once } from 'node:events';
 import { readFileSync, renameSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { standingProfiles } from '../../../src/domain/auth/credential-plan.ts';
 import { LIFE_S } from '../../../src/domain/auth/profiles.ts';
 import { agentsOf, bindManager, evictHolders, openManager, openWorkstation } from '../../../src/embedding/manager.ts';
-import { createDaemon } from '../../../src/main.ts';
+import { readAddress, urlOf } from '../../../src/inspector/address.ts';
+import { bindDaemon, createDaemon } from '../../../src/main.ts';
 import { credsText, readCreds, signJwt } from '../../../src/services/credential.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../../../src/services/local/keys/auth-store.ts';
 import { credsPath, mint, openCreds } from '../../../src/services/local/keys/mint.ts';
@@ -154,10 +158,9 @@ async function endWith(store) {
   return ended.message;
 }
 
-it('a store that is filled in part, is damaged or fails is left alone, and the end names it without its password', async () => {
-  const { delivery, observer } = files();
+it('a store that has only delivery, is damaged or fails is left alone, and the end names it without its password', async () => {
+  const { delivery } = files();
   const cases = [
-    [{ observer }, 'delivery.creds is missing'],
     [{ delivery }, 'observer.creds is missing'],
     [{ delivery: 'garbage' }, 'cannot read the credential'],
   ];
@@ -171,17 +174,160 @@ it('a store that is filled in part, is damaged or fails is left alone, and the e
   expect(failing.writes).toEqual([]);
 });
 
-it('a plane outlasts a failed write of the first filling, and six starts at which its store is away', async () => {
-  const [store, journal] = [new Vault(), new TestJournal()];
-  const restarts = () =>
-    journal.told.filter(({ name, facts }) => name === 'part.restarting' && facts.name === 'delivery');
-  const { read, write } = Vault.prototype;
-  store.read = (name) => (restarts().length < 6 ? Promise.reject(new Error('503')) : read.call(store, name));
-  let writes = 0;
-  store.write = (name, text) => (++writes === 2 ? Promise.reject(new Error('429')) : write.call(store, name, text));
-  await using manager = await openManager({ ...place, daemon: true, store, journal });
+it('a first filling that has failed half-way is finished by the next start, which replaces nothing', async () => {
+  const small = new Vault();
+  small.write = (name, text) =>
+    text.length > 4_096 ? Promise.reject(new Error('too long')) : Vault.prototype.write.call(small, name, text);
+  expect(await endWith(small)).toContain('delivery.creds is missing');
+  expect(small.writes).toEqual(['evictor', 'observer']);
+  for (const [texts, lacking] of [
+    [small.texts, ['delivery']],
+    [{ evictor: small.texts.evictor }, ['observer', 'delivery']],
+  ]) {
+    const store = new Vault(texts);
+    const journal = new TestJournal();
+    await using manager = await openManager({ ...place, daemon: true, store, restarts: false, journal });
+    await manager.ready();
+    expect(store.writes).toEqual(lacking);
+  }
+});
+
+it('the largest credential has the size that the manual gives', async () => {
+  const sizeIn = async (space) => {
+    const { delivery } = standingProfiles({ space, accounts: accountsOf(keys.space) });
+    return credsText(await mint(keys, { profile: delivery, name: 'local.delivery' })).length;
+  };
+  const [usual, most] = await Promise.all(['main', 'a'.repeat(64)].map(sizeIn));
+  const roundedUp = (size, step) => (Math.ceil(size / step) * step).toLocaleString('en');
+  expect(readFileSync('docs/reference/embedding.md', 'utf8')).toMatch(
+    new RegExp(`about ${roundedUp(usual, 100)} characters .* up to ${roundedUp(most, 1_000)}`),
+  );
+});
+
+it.each([
+  ['a Buffer', (text) => Buffer.from(text)],
+  ['an object', (SecretString) => ({ SecretString })],
+])('a store that returns %s ends the plane at once, with an error that names the store', async (_, shape) => {
+  const store = new Vault(Object.fromEntries(NAMES.map((name) => [name, shape(files()[name])])));
+  const journal = new TestJournal();
+  const { message } = await (await openManager({ ...place, daemon: true, store, journal })).run();
+  expect(message).toContain(`"read" of the secret store ${SHOWN} has to return delivery as a string`);
+  expect([store.writes, journal.count('part.restarting')]).toEqual([[], 0]);
+  expect(JSON.stringify(journal.told)).not.toContain('BEGIN');
+});
+
+/** A plane with its ports. `whys` returns the reasons that `/readyz` and the overview give. */
+async function watchedPlane(more) {
+  const journal = new TestJournal();
+  const manager = await openManager({ ...place, daemon: true, journal, http: 0, ...more });
+  onTestFinished(() => manager.stop());
+  const told = (event) => journal.told.filter(({ name }) => name === event).map(({ facts }) => facts);
+  const door = await until(() => told('door.opened').find(({ what }) => what === 'metrics'), 'it has metrics', PATIENT);
+  const why = async (url) => (await (await fetch(url)).json()).why;
+  const page = () => until(() => readAddress({ ...mesh, what: 'delivery' }), 'it has an inspector', PATIENT);
+  const restarts = () => told('part.restarting').filter(({ name }) => name === 'delivery').length;
+  return {
+    manager,
+    url: door.url,
+    whys: async () => [await why(`${door.url}/readyz`), await why(`${urlOf(await page())}overview`)],
+    /** Resolves with `restarted`, or with the message of the plane's end. */
+    afterRestarts: async (count) => {
+      await until(() => restarts() >= count || !manager.actor.getSnapshot().hasTag('up'), restarts, PATIENT);
+      return restarts() >= count ? 'restarted' : (await manager.run()).message;
+    },
+  };
+}
+
+it('a plane outlasts six starts at which its store is away, or refuses to take a credential; damage and another space end it', async () => {
+  let isSound = false;
+  const failing = (call, texts) => {
+    const store = new Vault(texts);
+    store[call] = (...asked) =>
+      isSound ? Vault.prototype[call].apply(store, asked) : Promise.reject(new Error('503'));
+    return store;
+  };
+  const stores = [
+    failing('read'),
+    failing('write'),
+    failing('write', { ...files(), delivery: aged(2) }),
+    new Vault({ ...files(), delivery: aged(2), observer: 'garbage' }),
+    new Vault({ ...files(), delivery: 'garbage' }),
+    await expiredOfOtherSpace(),
+  ];
+  const planes = await Promise.all(stores.map((store) => watchedPlane({ store })));
+  expect(await Promise.all(planes.map(({ afterRestarts }) => afterRestarts(6)))).toEqual([
+    ...['restarted', 'restarted', 'restarted'],
+    expect.stringMatching(/cannot read the credential observer.*vault\.example/),
+    expect.stringMatching(/cannot read the credential delivery.*vault\.example/),
+    expect.stringMatching(/does not belong to space main.*vault\.example/),
+  ]);
+  isSound = true;
+  // One serves at a time.
+  const servesOnce = ({ manager }) => manager.ready().then(() => manager.stop());
+  await Promise.all(planes.slice(0, 3).map(servesOnce));
+  expect(stores.slice(3).flatMap(({ writes }) => writes)).toEqual([]);
+});
+
+it('between two runs, /readyz and the overview say that the store is away, without a secret, until a daemon has connected', async () => {
+  const earlier = await servingDaemon();
+  const store = new Vault(files());
+  store.read = () => Promise.reject(new Error(`503 from ${COORDINATE} for token=hunter5`));
+  const { manager, whys, afterRestarts } = await watchedPlane({ store, inspectorPort: 0 });
+  await afterRestarts(1);
+  for (const why of await whys()) {
+    expect(why).toMatch(/^the secret store .*vault\.example.* could not read delivery: 503/);
+    expect(why).not.toContain('hunter');
+  }
+  store.read = Vault.prototype.read;
+  await until(async () => (await whys()).every((why) => why === undefined), whys, PATIENT);
+  expect(manager.actor.getSnapshot().hasTag('serving')).toBe(false);
+  await earlier.end();
   await manager.ready();
-  expect(store.writes.toSorted()).toEqual(NAMES.toSorted());
+  expect(await whys()).toEqual([undefined, undefined]);
+});
+
+it('between two runs, /readyz and the overview say that the broker is away, also for a manager alone', async () => {
+  const hangsUp = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  onTestFinished(() => void hangsUp.close());
+  await once(hangsUp, 'listening');
+  const url = `nats://127.0.0.1:${hangsUp.address().port}`;
+  const { whys, afterRestarts } = await watchedPlane({ url, inspectorPort: 0 });
+  const alone = await watchedPlane({ url, daemon: false });
+  await afterRestarts(1);
+  expect(await whys()).toEqual([expect.stringContaining(url), expect.stringContaining(url)]);
+  const readyz = async () => (await fetch(`${alone.url}/readyz`)).json();
+  await until(async () => (await readyz()).why?.includes(url), readyz, PATIENT);
+});
+
+it('a scrape does not wait for a store that takes over 2 s, and has the expiry of the credential in use', async () => {
+  const [store, journal] = [new Vault(files()), new TestJournal()];
+  const { child } = program(bindDaemon({ ...place, server: mesh.url, store, journal, standby: true, http: 0 }));
+  await serving(child);
+  const { url } = (await until(() => journal.told.find(({ name }) => name === 'door.opened'), 'it has metrics')).facts;
+  // Reads that follow each other would add up. Timers of one process fire in order, however busy it is.
+  let isFirstRound = true;
+  const laterReads = [];
+  store.read = async (name) => {
+    if (!isFirstRound) laterReads.push(name);
+    setTimeout(() => (isFirstRound = false), 1_000);
+    return pause(2_100, store.texts[name]);
+  };
+  const metrics = await (await fetch(`${url}/metrics`)).text();
+  expect(metrics.match(/(?<=^plane3_credential_expiry_seconds{name=")\w+/gm)).toEqual(['delivery']);
+  expect(metrics).toMatch(/^plane3_ready 1$/m);
+  expect(laterReads).toEqual([]);
+  await stop(child);
+});
+
+it('the password of a connection string is neither in the log nor in a green doctor', async () => {
+  const identity = () => ({ kind: 'injected', coordinate: 'host=db user=shop password=hunter2' });
+  const [store, journal] = [Object.assign(new Vault(files()), { identity }), new TestJournal()];
+  await servingDaemon(store);
+  await using manager = await openManager({ ...place, journal });
+  await manager.ready();
+  expect(journal.lines().join()).toContain('the daemon re-reads injected ***');
+  expect(JSON.stringify(journal.told)).not.toContain('hunter');
+  expect((await doctor()).stdout).toMatch(/^✓ credential.delivery .* secret store \*\*\*$/m);
 });
 
 it('a store that hides an outage is filled with the same key, so the renewal of a running daemon goes on', async () => {
@@ -234,7 +380,9 @@ it('a manager that meets a daemon with another store names both without their pa
     await manager.ready();
     await manager.stop();
     const { message } = journal.told.find(({ name }) => name === 'manager.not-owner').facts;
-    expect(message).toContain(`the daemon re-reads injected ${SHOWN}${store ? ' with another login or query' : ''}`);
+    expect(message).toContain(
+      `the daemon re-reads injected ${SHOWN}${store ? ' with another text in its hidden part' : ''}`,
+    );
     expect(JSON.stringify(journal.told) + readFileSync(record, 'utf8')).not.toContain('hunter');
   }
 });
@@ -270,18 +418,23 @@ it('status and doctor check the store of the daemon that serves, and fail before
   const silent = await cotalOn(mesh, 'doctor');
   expect(silent).toMatchObject({
     code: 1,
-    stdout: expect.stringMatching(/^\? credential.observer .* does not answer/m),
+    stdout: expect.stringMatching(/^\? credential.observer .* did not answer/m),
   });
   await second.end();
   expect((await doctor()).failed).toEqual(expect.arrayContaining(['delivery.process', 'delivery.lease']));
 });
 
-it('the store of another space of the workspace is never written, even if its credentials have expired', async () => {
+async function expiredOfOtherSpace() {
   const theirs = await meshKeys({ root: mesh.root, space: 'other', create: true });
   const profiles = standingProfiles({ space: 'other', accounts: accountsOf(theirs.space) });
   const store = new Vault();
   for (const name of NAMES)
     store.texts[name] = credsText(await mint(theirs, { profile: profiles[name], name: `local.${name}`, lifeS: -60 }));
+  return store;
+}
+
+it('the store of another space of the workspace is never written, even if its credentials have expired', async () => {
+  const store = await expiredOfOtherSpace();
   expect(await endWith(store)).toContain('does not belong to space main');
   await servingDaemon();
   await using manager = await openManager({ ...place, store, journal: new TestJournal() });
