@@ -47,7 +47,7 @@ export function adviceFor(facts: readonly Fact[], options: FactOptions): string[
     return [`${underWay.words}: ${WAIT}`];
 
   const commands = commandsOf(way, awaitsLease(facts, options));
-  const table = way.kind === 'standby' ? standbyAdvice(commands) : workspaceAdvice(facts, options, commands);
+  const table = way.kind === 'standby' ? standbyAdvice(way, commands) : workspaceAdvice(facts, options, commands);
   const fails = (checks: string): boolean => failed.some((name) => name === checks || name.startsWith(`${checks}.`));
   const due = Object.entries(table).flatMap(([name, advice]) =>
     advice && fails(name) && !advice.after?.some(fails) ? [advice] : [],

@@ -1,5 +1,10 @@
 /** The check of a daemon or manager that runs inside another program. */
-import { hostOf, type ProcessName, type RecordReading } from '../../services/local/processes/process-record.ts';
+import {
+  hasLostHost,
+  hostOf,
+  type ProcessName,
+  type RecordReading,
+} from '../../services/local/processes/process-record.ts';
 import { type Fact, fact } from './fact.ts';
 
 /** Undefined if no program embeds the part, or if a command serves in its place. */
@@ -8,7 +13,11 @@ export function embeddedFact(
   record: RecordReading,
 ): Fact | undefined {
   const pid = record.kind === 'running' ? undefined : hostOf(name);
-  if (pid === undefined) return undefined;
+  if (pid === undefined) {
+    const value = { record: 'stale', starting: [], reason: 'its program has ended', embedded: true };
+    const words = 'not running: the program that embeds it has ended; start that program again';
+    return hasLostHost(name) ? fact(`${name.what}.process`, false, value, words) : undefined;
+  }
   const isWaiting = record.kind !== 'embedded';
   const reason = `process ${pid} is another program`;
   return fact(

@@ -22,6 +22,7 @@ import { credsPath, mint } from '../../services/local/keys/mint.ts';
 import { lockState } from '../../services/local/processes/kernel-lock.ts';
 import { storeLockPath } from '../../services/local/processes/mesh-locks.ts';
 import {
+  hasLostHost,
   hasProcess,
   isStopped,
   knownProcesses,
@@ -222,7 +223,7 @@ const profileOf = (profile: Role, space: string): Profile => {
 function isManaged({ root, space }: FactOptions, settings: MeshSettings | undefined): boolean {
   if (settings?.managers?.[space] === true) return true;
   const name = { root, what: 'manager', space } as const;
-  return readProcess(name).kind !== 'none' || hasProcess(name);
+  return readProcess(name).kind !== 'none' || hasProcess(name) || hasLostHost(name);
 }
 
 function processFacts({ root, space, way, isRepaired }: FactOptions, what: 'delivery' | 'manager'): Fact[] {

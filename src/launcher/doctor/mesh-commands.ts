@@ -2,13 +2,13 @@
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 import { isStandby } from '../../services/local/broker/saved-settings.ts';
 import { upLockPath } from '../../services/local/processes/mesh-locks.ts';
-import { hostOf } from '../../services/local/processes/process-record.ts';
+import { hasLostHost, hostOf } from '../../services/local/processes/process-record.ts';
 import { inspectProcess } from '../../services/local/processes/processes.ts';
 import { holderNow } from '../../services/local/processes/reservation.ts';
 import { meshElsewhere } from '../broker-of-root.ts';
 import { isContainerCommand, RESTART_CONTAINER } from '../container.ts';
 
-export type Way =
+type Runner =
   /**
    * `background` is also a mesh that is stopped. `embedded`: another program runs its daemon. `startedBy`: the pid
    * of a `cotal up --detach` that is still starting it.
@@ -19,7 +19,18 @@ export type Way =
   /** It runs in another container, `host`. `host` is absent if this command is itself a container's first process, where nothing can be detached. */
   | { readonly kind: 'elsewhere'; readonly host?: string; readonly isDetached?: boolean };
 
+/** `hostless`: the parts whose embedding program has crashed or was killed. No advised command may start them. */
+export type Way = Runner & { readonly hostless?: readonly ('delivery' | 'manager')[] };
+
 export function wayOf({ root, space }: { root: string; space: string }): Way {
+  const runner = runnerOf(root, space);
+  // The records of another container only look stale.
+  if (runner.kind === 'elsewhere') return runner;
+  const hostless = (['delivery', 'manager'] as const).filter((what) => hasLostHost({ root, what, space }));
+  return hostless.length === 0 ? runner : { ...runner, hostless };
+}
+
+function runnerOf(root: string, space: string): Runner {
   if (isStandby(root)) return { kind: 'standby' };
   const host = meshElsewhere(root);
   const pid = holderNow(upLockPath(root));
@@ -63,7 +74,8 @@ export function commandsOf(way: Way, awaitsLease = false): MeshCommands {
     return { start: RESTART_CONTAINER, restart: RESTART_CONTAINER, startWith, stopFirst: '' };
   }
   const isDetached = way.kind === 'elsewhere' ? way.isDetached : way.kind !== 'foreground';
-  const up = `cotal up${isDetached ? ' --detach' : ''}${awaitsLease ? ' --standby' : ''}`;
+  const leftOut = (way.hostless ?? []).map((what) => ` --no-${what}`).join('');
+  const up = `cotal up${isDetached ? ' --detach' : ''}${awaitsLease ? ' --standby' : ''}${leftOut}`;
   const command = way.kind === 'standby' ? 'cotal deliver --standby' : up;
   return {
     start: `"${command}"`,

@@ -159,6 +159,32 @@ it('status and doctor call embedded parts healthy, down and up leave them alone,
   expect((await ws.run(['up', '--detach', '--json'])).json()).toMatchObject({ delivery: { responder: 'bound' } });
 }, 400_000);
 
+it('after a kill, status and doctor say to start the program again, and their command starts only the broker', async () => {
+  const { ws, example } = await brokerOnly();
+  const first = await example();
+  const AGAIN =
+    '→ start the program that embeds the daemon and the manager again; if you no longer embed that part, "cotal down delivery" or "cotal down manager" removes its record';
+  const adviceOf = async (...words) => (await ws.run(words)).stderr.match(/^→.*/gm);
+  first.child.kill('SIGKILL');
+  await first.ended;
+  const { stdout } = await ws.run(['status']);
+  for (const part of ['delivery', 'manager'])
+    expect(stdout).toMatch(new RegExp(`^✗ ${part}\\.process .*; start that program again$`, 'm'));
+  expect(await adviceOf('doctor', '--fix')).toEqual([AGAIN]);
+
+  const broker = ws.recorded('broker');
+  process.kill(broker, 'SIGKILL');
+  await until(() => !runs(broker), 'the broker is gone', PATIENT);
+  const [start, ...rest] = await adviceOf('doctor');
+  expect(rest).toEqual([AGAIN]);
+  expect(await ws.run(/"cotal (.*)"/.exec(start)[1].split(' '))).toMatchObject({ code: 0 });
+  expect(ws.processes().map(({ pid }) => pid)).toEqual([ws.recorded('broker')]);
+  expect(await adviceOf('doctor')).toEqual([AGAIN]);
+
+  for (const [, words] of AGAIN.matchAll(/"cotal (.*?)"/g)) await ws.run(words.split(' '));
+  expect((await adviceOf('doctor')).join()).toMatch(/^→ start the delivery daemon with "cotal up --detach --standby";/);
+}, 400_000);
+
 it('the broker and the folder of a test mesh go away when the test is killed', async () => {
   const program = `const { root } = await (await import('plane3/testing')).startMesh(); console.log(root + ' runs')`;
   // Like `--import tsx`, this resolves only in the project's folder.

@@ -125,3 +125,34 @@ it('cotal doctor names the waiting jobs and "cotal job" for a worker that stands
   expect(adviceAt(message)).toMatch(/waiting jobs.*"cotal job" lists them/);
   expect(adviceAt('the broker does not answer')).not.toContain('cotal job');
 });
+
+const again = (part: string, what: string) =>
+  `start the program that embeds the ${part} again; if you no longer embed that part, "cotal down ${what}" removes its record`;
+
+it.each([
+  ['manager', ['start the mesh with "cotal up --detach --standby --no-manager"', again('manager', 'manager')]],
+  [
+    'delivery',
+    [
+      'start the mesh with "cotal up --detach --no-delivery --no-manager"',
+      again('daemon', 'delivery'),
+      'once the daemon serves, start the manager with "cotal up --detach --no-delivery"',
+    ],
+  ],
+])('if a killed program embedded only %s, the advice leaves that part to it, and starts the other', (what, lines) => {
+  const facts = ['broker', 'delivery', 'manager'].map((each) =>
+    fact(`${each}.process`, false, each === what ? { embedded: true } : null, ''),
+  );
+  expect(adviceFor(facts, { ...place, way: { kind: 'background', hostless: [what] } })).toEqual(lines);
+});
+
+it("in a standby's folder too, a killed program is to be started again", () => {
+  const facts = ['delivery.process', 'delivery.lease'].map((name) => fact(name, false, null, ''));
+  const way = { kind: 'standby', hostless: ['delivery'] };
+  expect(adviceFor(facts, { ...place, way })).toEqual([again('daemon', 'delivery')]);
+});
+
+it.each(['delivery', 'manager'])('for an embedded %s that does not serve, no log file is named', (what) => {
+  const facts = [fact(`${what}.process`, true, { embedded: true }, ''), fact(`${what}.lease`, false, null, '')];
+  expect(adviceFor(facts, place)).toEqual([expect.stringMatching(/is in the log of the program that embeds it$/)]);
+});

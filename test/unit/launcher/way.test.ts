@@ -7,7 +7,12 @@ import { expect, it, onTestFinished } from 'vitest';
 import { wayOf } from '../../../src/launcher/doctor/mesh-commands.ts';
 import { saveSettings } from '../../../src/services/local/broker/saved-settings.ts';
 import { upLockPath } from '../../../src/services/local/processes/mesh-locks.ts';
-import { processRecord } from '../../../src/services/local/processes/process-record.ts';
+import {
+  clearStale,
+  processRecord,
+  recordOther,
+  recordStarting,
+} from '../../../src/services/local/processes/process-record.ts';
 import { startOf } from '../../../src/services/local/processes/processes.ts';
 import { brokerFolder } from '../../../src/services/local/workspace/workspace.ts';
 
@@ -44,6 +49,31 @@ it.each([
   record.begin();
   expect(wayOf(place)).toEqual({ kind });
   record.remove();
+});
+
+/** A host whose pid another process has now. */
+const KILLED = { pid: process.ppid, start: '00000000 1', embeddedIn: '1:1' };
+
+it.each([
+  ['served', recordOther],
+  ['stood by, or waited for the broker', recordStarting],
+])('a host that was killed while it %s is remembered until another runs, or its record is cleared', (_, leave) => {
+  const place = workspace();
+  const name = { ...place, what: 'manager' };
+  leave(name, KILLED);
+  const remembered = { kind: 'background', hostless: ['manager'] };
+  expect([wayOf(place), wayOf(place)]).toEqual([remembered, remembered]);
+  clearStale(name);
+  expect(wayOf(place)).toEqual({ kind: 'background' });
+
+  leave(name, KILLED);
+  const next = processRecord(name);
+  next.begin();
+  expect(wayOf(place)).toEqual({ kind: 'background' });
+  next.write(() => true);
+  expect(wayOf(place)).toEqual({ kind: 'background' });
+  next.remove();
+  expect(wayOf(place)).toEqual({ kind: 'background' });
 });
 
 it('a folder with servers and without keys is that of a standby', () => {

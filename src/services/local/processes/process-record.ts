@@ -124,9 +124,9 @@ function readVerified(name: ProcessName, path: string): RecordReading {
   return judgeRecord(record, inspectProcess(record.pid), isCommandOf(name), folderIdentity(name.root));
 }
 
-/** Removes the record if it does not name a running process. */
+/** Removes the record and the starting files that do not name a running process. */
 export function clearStale(name: ProcessName): void {
-  if (readProcess(name).kind === 'stale') rmSync(recordPath(name), { force: true });
+  for (const path of allPaths(name)) if (readVerified(name, path).kind === 'stale') rmSync(path, { force: true });
 }
 
 /** All known processes with this name. One that starts to serve during the search may be in both fields. */
@@ -162,6 +162,10 @@ export function hasProcess(name: ProcessName): boolean {
   return record.kind === 'running' || starting.length > 0 || hostOf(name) !== undefined;
 }
 
+/** Whether nothing runs this part, because the program that embeds it has crashed or was killed. */
+export const hasLostHost = (name: ProcessName): boolean =>
+  !hasProcess(name) && allPaths(name).some((path) => 'wasHost' in readVerified(name, path));
+
 /** Daemons or managers that run although no file names them. */
 export function unrecordedProcesses(name: ProcessName): RecordedIdentity[] {
   const { root, what, space } = name;
@@ -185,14 +189,21 @@ export function restoreRecord(name: ProcessName): boolean {
   return true;
 }
 
-function startingProcesses(name: ProcessName, kind: 'running' | 'embedded' = 'running'): RecordedIdentity[] {
+function startingPaths(name: ProcessName): string[] {
   const head = `${nameOf(name)}.starting.`;
-  return filesOf(name.root).flatMap((file) => {
-    // Skip temporary files, which have a suffix after the pid: another process is still writing them.
-    if (!file.startsWith(head) || !/^\d+$/.test(file.slice(head.length))) return [];
-    const path = join(cotalFolder(name.root), file);
+  // Skip temporary files, which have a suffix after the pid: another process is still writing them.
+  const files = filesOf(name.root).filter((file) => file.startsWith(head) && /^\d+$/.test(file.slice(head.length)));
+  return files.map((file) => join(cotalFolder(name.root), file));
+}
+
+const allPaths = (name: ProcessName): string[] => [recordPath(name), ...startingPaths(name)];
+
+function startingProcesses(name: ProcessName, kind: 'running' | 'embedded' = 'running'): RecordedIdentity[] {
+  return startingPaths(name).flatMap((path) => {
     const seen = readVerified(name, path);
     if (seen.kind === kind) return [{ pid: seen.pid, start: seen.start }];
+    // A host that was killed while it did not serve has left only this file.
+    if ('wasHost' in seen && readProcess(name).kind === 'none') return [];
     if (seen.kind === 'stale' && otherHost(name.root) === undefined) rmSync(path, { force: true });
     return [];
   });
