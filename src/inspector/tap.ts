@@ -94,7 +94,7 @@ function sourceOf({ told }: Entry, event: AnyEventObject): string | undefined {
 /** A root actor without a name of its own gets the machine's name. */
 function nameOf(ref: AnyActorRef, entry: Entry | undefined): string {
   const { id } = entry ?? ref;
-  return id === ref.sessionId ? (entry?.machine ?? id) : id;
+  return id === entry?.session ? (entry.machine ?? id) : id;
 }
 /** By shape, not by class: a program that embeds us may have its own copy of XState. */
 function machineOf(logic: unknown): string | undefined {
@@ -195,12 +195,15 @@ export class Tap {
   #created(ref: AnyActorRef, root: string): void {
     const parent = ref._parent;
     const isTop = ref === this.#top;
+    // Each copy of XState numbers its actors from 0, and the system of `top` may be of the program's copy.
+    const suffix = this.#top === undefined || ref.system === this.#top.system ? '' : '.own';
+    const session = ref.sessionId + suffix;
     const entry: Entry = {
       ref,
-      session: ref.sessionId,
-      id: isTop ? ref.sessionId : ref.id,
-      parent: isTop ? undefined : machineAbove(ref)?.sessionId,
-      root,
+      session,
+      id: isTop || ref.id === ref.sessionId ? session : ref.id,
+      parent: isTop ? undefined : machineAbove(ref)?.sessionId.concat(suffix),
+      root: root + suffix,
       machine: machineOf('logic' in ref ? ref.logic : undefined),
       effect: typeof ref.src === 'string' && !isTop ? ref.src : '(inline)',
       began: this.#now(),

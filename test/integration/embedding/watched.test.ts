@@ -230,3 +230,41 @@ it.each(['esm', 'cjs'])('a bundle of plane3 alone, as %s, serves and has its met
   });
   expect((await node(outfile, mesh.root, mesh.url)).stdout).toMatch(/^plane3_ready 1$/m);
 });
+
+const WITH_OWN_XSTATE = `
+  import { bindManager } from 'plane3/manager';
+  import { createActor, setup, waitFor } from 'xstate';
+  const [root, url] = process.argv.slice(1);
+  const journal = { tell: (name, facts) => name === 'door.opened' && facts.what === 'metrics' && console.log(facts.url) };
+  const env = ${JSON.stringify(env)};
+  const plane = bindManager({ root, url, env, journal, daemon: true, http: 0, inspectorPort: 0 });
+  const app = createActor(setup({ actors: { plane } }).createMachine({ invoke: { id: 'plane', src: 'plane' } })).start();
+  process.stdin.resume().on('end', () => app.stop());
+  await waitFor(app.getSnapshot().children.plane, (now) => now.hasTag('serving'));
+  console.log('serving');`;
+
+it('in a program with a copy of XState of its own, the host is on the page and in the metrics', async () => {
+  const { outputFiles } = await build({
+    stdin: { contents: WITH_OWN_XSTATE, resolveDir: import.meta.dirname },
+    ...{ bundle: true, minify: true, write: false, platform: 'node', format: 'esm', external: ['plane3'] },
+  });
+  const flags = ['--conditions=plane3-source', '--input-type=module'];
+  const running = node(...flags, '--eval', outputFiles[0].text, mesh.root, mesh.url);
+  onTestFinished(() => running.child.stdin.end() && running);
+  let output = '';
+  running.child.stdout.on('data', (chunk) => (output += chunk));
+  const [http] = await until(() => output.includes('serving') && /http\S+/.exec(output), 'it serves', PATIENT);
+
+  const metrics = await textAt(`${http}/metrics`);
+  expect(metrics).toMatch(/^plane3_actors{machine="host",state="Hosting.Up.Serving"} 1$/m);
+  expect(metrics).toMatch(/^plane3_actors{machine="part",state="Running.Serving"} 2$/m);
+  expect(metrics).toMatch(/^plane3_actors{machine="door",.* 2$/m);
+  const { frames, has } = await view(mesh);
+  await has('"machine":"fanout"');
+  const actors = frames.filter(({ type }) => type === '@xstate.actor');
+  const childrenOf = (id) => actors.filter(({ parentId }) => parentId === id).map(({ name }) => name);
+  expect(childrenOf(undefined)).toEqual(expect.arrayContaining(['host', 'door']));
+  expect(childrenOf(actors.find(({ name }) => name === 'host').sessionId)).toEqual(
+    expect.arrayContaining(['part.delivery', 'part.manager']),
+  );
+});
