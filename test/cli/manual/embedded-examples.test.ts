@@ -69,7 +69,7 @@ it('the service in manager.md serves from its own store, is watched, and passes 
     stdout: expect.stringMatching(/credential.delivery +valid until .* secret store shop-secrets/),
   });
 
-  child.kill('SIGINT');
+  child.kill('SIGTERM');
   expect(await ended).toEqual([0, null]);
   expect(await station.shell('cotal down')).toMatchObject({ code: 0 });
 });
