@@ -54,7 +54,6 @@ function askPage<T>(
       scan.fail(why);
       end();
     };
-    const cap = setTimeout(end, capMs);
     const subscription = connection.subscribe(createInbox(inboxPrefix), {
       callback: (error, message) => {
         if (error !== null) return lose(error.message);
@@ -67,6 +66,8 @@ function askPage<T>(
         if (scan.question().offset === 0 && scan.silence === undefined) settle = setTimeout(end, settleMs);
       },
     });
+    // Only now, because `subscribe` throws on a closed connection, and `end` needs the subscription.
+    const cap = setTimeout(end, capMs);
     void connection.closed().then(() => lose('the connection of the observer was lost'));
     connection.publish(connectionsSubject(account), JSON.stringify(scan.question()), {
       reply: subscription.getSubject(),
