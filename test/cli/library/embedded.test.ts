@@ -164,7 +164,8 @@ it('after a kill, status and doctor say to start the program again, and their co
   const first = await example();
   const AGAIN =
     '→ start the program that embeds the daemon and the manager again; if you no longer embed that part, "cotal down delivery" or "cotal down manager" removes its record';
-  const adviceOf = async (...words) => (await ws.run(words)).stderr.match(/^→.*/gm);
+  const adviceOf = async (...words) =>
+    (await ws.run(words)).stderr.replaceAll(` --root ${ws.root}`, '').match(/^→.*/gm);
   first.child.kill('SIGKILL');
   await first.ended;
   const { stdout } = await ws.run(['status']);

@@ -193,7 +193,7 @@ it('a second embedded manager does its calls while it stands by, and takes over 
   expect(journal.count('manager.serving')).toBe(0);
   await expect(second.ready({ signal: AbortSignal.abort('enough') })).rejects.toBe('enough');
   const stopped = first.stop();
-  for (let n = 0; !second.actor.getSnapshot().hasTag('serving'); n++) {
+  for (let n = 0; second.actor.getSnapshot().context.serving.length < 2; n++) {
     const added = await second.addAgent({ name: `task${n}` });
     expect(await second.retireAgent({ principal: added.principal })).toMatchObject({ end: 'retired' });
   }
