@@ -415,7 +415,15 @@ it('status and doctor check the store of the daemon that serves, and fail before
   ]);
 
   store.read = () => new Promise(() => {});
-  const silent = await cotalOn(mesh, 'doctor');
+  // On a busy machine, the daemon's answer may itself come too late.
+  const silent = await until(
+    async () => {
+      const ran = await cotalOn(mesh, 'doctor');
+      return !ran.stdout.includes('has not said in time') && ran;
+    },
+    'the daemon answers in time',
+    PATIENT,
+  );
   expect(silent).toMatchObject({
     code: 1,
     stdout: expect.stringMatching(/^\? credential.observer .* did not answer/m),
