@@ -62,6 +62,7 @@ const infoSchema = z.object({
   auth_required: z.boolean().optional(),
   nonce: z.string().optional(),
   tls_required: z.boolean().optional(),
+  connect_urls: z.array(z.string()).optional(),
 });
 export type ServerInfo = z.infer<typeof infoSchema>;
 

@@ -1,0 +1,45 @@
+/**
+ * Keeps a new connection away from a *lone* node: one that takes clients, but has no route to the rest of its cluster.
+ * Such a node accepts a revocation, and the others never hear of it.
+ */
+import type { NatsConnection } from '@nats-io/nats-core';
+import { splitServers } from '../../../domain/servers.ts';
+import { greetingOf, infoOf, type ServerInfo } from './greeting.ts';
+
+/** How long the given addresses may take to greet. */
+const GREETING_MS = 1_000;
+
+/** A node lists its own address too. */
+const namesOthers = (info: Pick<ServerInfo, 'connect_urls'> | undefined): boolean =>
+  (info?.connect_urls?.length ?? 0) > 1;
+
+/** The addresses whose greeting names other nodes. */
+async function routedAmong(urls: readonly string[], timeoutMs: number): Promise<string[]> {
+  // The NATS client accepts addresses that `greetingOf` rejects, such as one with a login.
+  const greetings = await Promise.all(urls.map((url) => greetingOf(url, timeoutMs).catch(() => undefined)));
+  return urls.filter((_, n) => {
+    const greeting = greetings[n];
+    return greeting !== undefined && 'line' in greeting && namesOthers(infoOf(greeting.line));
+  });
+}
+
+/**
+ * Returns the connection, or its replacement if its node names no other while another address of `url` does. It never
+ * fails, because a healthy node with `no_advertise`, and a single server with a leaf remote, greet like a lone node.
+ * @param reopen Connects to one of the addresses that name other nodes.
+ */
+export async function avoidLoneNode(
+  connection: NatsConnection,
+  { url, timeoutMs = GREETING_MS }: { readonly url: string; readonly timeoutMs?: number },
+  reopen: (routed: readonly string[]) => Promise<NatsConnection>,
+): Promise<NatsConnection> {
+  const urls = splitServers(url);
+  if (urls.length === 1 || connection.info?.cluster === undefined || namesOthers(connection.info)) return connection;
+  const routed = await routedAmong(urls, Math.min(timeoutMs, GREETING_MS));
+  // The node may have named the others meanwhile. Under TLS, it does so only after the login.
+  if (routed.length === 0 || namesOthers(connection.info)) return connection;
+  const replacement = await reopen(routed).catch(() => undefined);
+  if (replacement === undefined) return connection;
+  await connection.close();
+  return replacement;
+}
