@@ -10,7 +10,7 @@ import type { Output } from '../shared/output.ts';
 import { plural, timeText } from '../shared/table.ts';
 import { prompt } from './answer-prompt.ts';
 import { answerCommand } from './job-answer.ts';
-import { confirmAnswered, openQuestions, type Question, standingOf } from './open-questions.ts';
+import { confirmAnswered, openQuestions, type Question, standingOf, staysPending } from './open-questions.ts';
 
 const HELP = `
 In a terminal, it shows each question, and sends the line that you type. An
@@ -61,8 +61,8 @@ async function send(answerer: Answerer, question: Question, text: string): Promi
     }
     await agent.reply(msg, { text }, { waitMs: 0 });
     out.text(`${out.paint('green', '✓')} sent to ${to}`);
-    if (standing === 'open') await confirmAnswered(out, agent, msg);
-    else out.remark('• the question stays pending, because another reader may have it');
+    if (standing === 'open') await confirmAnswered(answerer, agent, msg);
+    else out.remark(`! ${staysPending(answerer, agent, msg)}`);
     return undefined;
   } catch (error) {
     if (!(error instanceof Plane3Error) || error.is('post.unanswered')) throw error;

@@ -3,8 +3,9 @@ import { isHostedPost } from '../../domain/client/addressed.ts';
 import { nameOf } from '../../domain/client/agent-names.ts';
 import { isOpen, type TreeJob } from '../../domain/client/job-tree.ts';
 import { idText } from '../../domain/terminal-text.ts';
-import { exactWord, inWorkspace, optionWords } from '../shared/command-text.ts';
+import { inWorkspace } from '../shared/command-text.ts';
 import type { Call } from '../shared/frame.ts';
+import { cancelOf } from './cancel-command.ts';
 import { purgeOf } from './job-purge.ts';
 import { printTree } from './job-tree.ts';
 
@@ -13,13 +14,6 @@ export const numberIn = (id: string): number | undefined =>
   /^#?[1-9]\d{0,14}$/.test(id) ? Number(id.replace('#', '')) : undefined;
 
 export const isPostNumber = (id: string): boolean => id.startsWith('#') && numberIn(id) !== undefined;
-
-function cancelOf({ id, to, from }: TreeJob, shared: Call['shared']): string | undefined {
-  const typed = exactWord(id);
-  if (typed === undefined) return undefined;
-  const options = inWorkspace([...optionWords({ to: nameOf(to), as: from }), '--cancel'].join(' '), shared);
-  return id.startsWith('-') ? `cotal job ${options} -- ${typed}` : `cotal job ${typed} ${options}`;
-}
 
 const cancelText = (cancel: string | undefined): string =>
   cancel === undefined ? '  its id cannot be typed, so this command cannot cancel it' : `  to cancel it: ${cancel}`;

@@ -6,7 +6,9 @@ import { linkOf } from '../../domain/client/child.ts';
 import { directChannel, markOf } from '../../domain/client/direct.ts';
 import { readChildId } from '../../domain/wire/link.ts';
 import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
-import type { Output } from '../shared/output.ts';
+import type { Call } from '../shared/frame.ts';
+import { ownAgent } from '../shared/own-agent.ts';
+import { cancelOf } from './cancel-command.ts';
 
 export interface Question {
   readonly seq: number;
@@ -74,10 +76,30 @@ export async function standingOf(
   return free.items.some((post) => post.seq === seq) ? 'open' : 'running';
 }
 
+/** Advises a cancel for an answered question, because `cotal inbox` would confirm the agent's other posts too. */
+function removalText({ shared }: Pick<Call, 'shared'>, { principal }: Agent, { id, from }: Message): string {
+  // Where the shell has an agent of its own, a cancel without --as finds only that agent's jobs.
+  const cancel = cancelOf({ id, to: principal, from: ownAgent(process.env) && nameOf(from.id) }, shared);
+  return cancel === undefined ? '' : `; to remove it and keep the answer, run in the workspace: ${cancel}`;
+}
+
+/** The warning for an answered child job that is left to its reader. A reader that has died looks like one that works. */
+export function staysPending(call: Pick<Call, 'shared'>, agent: Agent, job: Message): string {
+  const risk = 'if that reader has died, the next worker runs it again';
+  return `the job stays pending, because a reader may have it; ${risk}${removalText(call, agent, job)}`;
+}
+
 /** Confirms a question by its sender and its id. The answer is stored by then, so a failure is only a warning. */
-export async function confirmAnswered(out: Output, agent: Agent, { from, id, replyTo = '' }: Message): Promise<void> {
+export async function confirmAnswered(
+  call: Pick<Call, 'out' | 'shared'>,
+  agent: Agent,
+  question: Message,
+): Promise<void> {
+  const { from, id, replyTo = '' } = question;
   const settled = await briefly(agent.askDaemon('settlePosts', { replies: [{ from: from.id, id, replyTo }] }));
   const [{ state = 'unknown' } = {}] = settled?.states ?? [];
   if (state === 'unknown')
-    out.remark('! the answer is stored, but its question may still be pending; "cotal inbox" confirms it');
+    call.out.remark(
+      `! the answer is stored, but its question may still be pending${removalText(call, agent, question)}`,
+    );
 }

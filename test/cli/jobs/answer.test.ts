@@ -23,6 +23,7 @@ const { ws } = mesh;
 const { team, tree, startWorker } = teamsOn(mesh);
 const { application } = applicationsOf(mesh);
 const as = (agent, ...words: string[]) => ws.run([...words, '--as', agent.name]);
+const STAYS_PENDING = /the job stays pending.*: (cotal job child-\w+ --to \w+ .*--cancel.*)/;
 const refused = (text) => ({ code: 1, stdout: '', stderr: expect.stringMatching(text) });
 
 /** A release that asks ann about each job. `ask` sends jobs, and returns once they wait. */
@@ -308,7 +309,7 @@ describe('in a terminal', () => {
     ann.serve(endless([]));
     await until(() => ann.runs.length > 0, 'it does not run');
     terminal.type('yes\r');
-    expect(await terminal.ended()).toMatchObject({ code: 0 });
+    expect(await terminal.ended()).toMatchObject({ code: 0, screen: expect.stringMatching(STAYS_PENDING) });
     expect([await sentBy(ann, release), (await ann.pendingCount()).pending]).toEqual([['yes'], 1]);
   });
 
@@ -424,8 +425,31 @@ describe('"post --reply-to" for a child job', () => {
     const { id } = await question('v1');
     ann.serve(endless([]));
     await until(async () => (await release.job({ to: ann.name, id })).state === 'running', 'it does not run');
-    expect(await reply('yes', id)).toMatchObject({ code: 0, stderr: '' });
+    expect(await reply('yes', id)).toMatchObject({ code: 0, stderr: expect.stringMatching(STAYS_PENDING) });
     expect(await ann.pendingCount()).toMatchObject({ pending: 1 });
+  });
+
+  it('says that the job of a dead worker stays pending, and prints a command that removes only it and keeps the answer', async () => {
+    const { release, ann, stop, ask, question, result } = await releases();
+    await ask('v1', 'v2', 'v3');
+    const ids = [(await question('v1')).id, (await question('v2')).id];
+    await stop();
+    const worker = startWorker(ann.name, 'sleep 600', '--concurrency', '2');
+    for (const id of ids)
+      await until(async () => (await release.job({ to: ann.name, id })).state === 'running', worker.stderr);
+    worker.kill('SIGKILL');
+    await worker.ended;
+    for (const [n, shell] of ['', `export COTAL_AS=${ann.name};`].entries()) {
+      const post = `cotal post --to ${release.name} yes --reply-to ${ids[n]} --as ${ann.name} --root ${ws.root}`;
+      const { stderr } = await ws.shell(shell + post, '/');
+      const [, cancel] = STAYS_PENDING.exec(stderr) ?? expect.unreachable(stderr);
+      expect(await ws.shell(shell + cancel, '/')).toMatchObject({ code: 0 });
+    }
+    await hasPending(ann, 1);
+    release.serve(approvedBy(ann));
+    ann.serve(() => 'no');
+    expect(await Promise.all(['v1', 'v2', 'v3'].map(result))).toEqual(['v1: yes', 'v2: yes', 'v3: no']);
+    expect(ann.runs).toEqual(['v3']);
   });
 
   it('leaves it to a handler that blocks its process, and so has not reported its run', async () => {
