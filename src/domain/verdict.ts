@@ -47,6 +47,8 @@ export interface Verdict {
   readonly text: string;
   /** What to run next; it changes nothing. Only an agent that needs a look has one. */
   readonly command?: string;
+  /** What the agent runs to answer its unattended direct posts, if it is a person. */
+  readonly answerCommand?: string | undefined;
 }
 export type Judged = Evidence & { readonly verdict: Verdict };
 type Finding = Omit<Verdict, 'level'>;
@@ -62,10 +64,12 @@ const rankOf = (agent: Judged): number => (needsLook(agent) ? STATES.indexOf(age
 export const worstFirst = (a: Judged, b: Judged): number =>
   rankOf(a) - rankOf(b) || (b.parked ?? 0) - (a.parked ?? 0) || b.pending - a.pending;
 
-/** The worst finding gives the state and the command. The text has them all. */
+/** The worst finding gives the state and the command. The text has them all, and any of them may give `answerCommand`. */
 export function judgeAgent(evidence: Evidence): Verdict {
   const [worst = usualState(evidence), ...others] = [...faults(evidence), ...crashes(evidence), ...delays(evidence)];
-  return { level: LEVELS[worst.state], ...worst, text: [worst, ...others].map(({ text }) => text).join('; ') };
+  const text = [worst, ...others].map((finding) => finding.text).join('; ');
+  const answerCommand = others.find((finding) => finding.answerCommand)?.answerCommand;
+  return { level: LEVELS[worst.state], ...worst, text, ...(answerCommand && { answerCommand }) };
 }
 
 export const judged = <Row extends Evidence>(row: Row): Row & Judged => ({ ...row, verdict: judgeAgent(row) });
@@ -134,9 +138,9 @@ function* delays(evidence: Evidence): Generator<Finding> {
   } else if (directAgeMs >= WARN_AFTER_MS) {
     const waited = `a direct post has waited for ${ageText(directAgeMs)}`;
     // Nothing says whether the agent is a person, whose questions a worker would take away.
-    const advice = `a person runs "cotal answer --as ${agentOf(evidence)}"; for a program, ${START_READER}`;
-    const text = `${listening ? listeningText(evidence) : 'no reader'}; ${waited}; ${advice}`;
-    yield { state: 'unattended', text, command: `cotal job --to ${agentOf(evidence)}` };
+    const text = `${listening ? listeningText(evidence) : 'no reader'}; ${waited}; for a program, ${START_READER}`;
+    const name = agentOf(evidence);
+    yield { state: 'unattended', text, command: `cotal job --to ${name}`, answerCommand: `cotal answer --as ${name}` };
   } else if (evidence.abandoned && evidence.readers === 0 && !listening && oldestAgeMs >= WARN_AFTER_MS) {
     const text = `its last reader vanished during a run; ${pending} pending${oldestText(evidence)}; ${START_READER} for this agent`;
     yield { state: 'unattended', text, command: `cotal pending ${agentOf(evidence)}` };

@@ -44,7 +44,7 @@ const STUCK = [
   [
     '!',
     'frozen',
-    /^no reader; a direct post has waited for \d\d min; a person runs "cotal answer --as frozen[^"]*"; for a program, start a worker or reader$/,
+    /^no reader; a direct post has waited for \d\d min; for a program, start a worker or reader(; a person runs "cotal answer --as frozen[^"]*")?$/,
     'cotal job --to frozen',
   ],
   ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 queued$/, "cotal job '#1'"],
@@ -141,10 +141,11 @@ it(
       await page.getByRole('button', { name }).click();
       const mark = (await page.locator('.opened .bad').count()) > 0 ? '✗' : '!';
       shown.push([mark, name, ...(await page.locator('.opened :is(.status, code)').allInnerTexts())]);
+      if (name === 'frozen') await page.screenshot({ path: 'test-artifacts/stuck-unattended.png', fullPage: true });
     }
     const where = `--root ${ws.root} --space main`;
-    expect(shown).toEqual(STUCK.map((row) => row.with(-1, `${row.at(-1)} ${where}`)));
-    expect(shown[3][2]).toContain(`"cotal answer --as frozen ${where}"`);
+    const placed = STUCK.map((row) => row.with(-1, `${row.at(-1)} ${where}`));
+    expect(shown).toEqual(placed.with(3, [...placed[3], `cotal answer --as frozen ${where}`]));
     const [, ...words] = shown[0].at(-1).split(' ');
     expect(await ws.run(words, { cwd: '/', env: { COTAL_ROOT: '' } })).toMatchObject({ code: 0 });
     expect(await (await fetch(`${url}members`)).text()).not.toContain('secret');

@@ -17,12 +17,12 @@ it.each([
   [
     { readers: 0, directAgeMs: LONG },
     'warning',
-    'no reader; a direct post has waited for 5 min; a person runs "cotal answer --as bob"; for a program, start a worker or reader',
+    'no reader; a direct post has waited for 5 min; for a program, start a worker or reader',
   ],
   [
     { readers: 0, listening: true, directAgeMs: LONG },
     'warning',
-    'listening; a direct post has waited for 5 min; a person runs "cotal answer --as bob"; for a program, start a worker or reader',
+    'listening; a direct post has waited for 5 min; for a program, start a worker or reader',
   ],
   [{ pending: 0, givenUp: 2 }, 'warning', '2 kept until its permissions can be found'],
   [{ ...running({ ms: LONG }), parked: 4 }, 'failing', '4 parked; running #7 for 5 min; 2 queued'],
@@ -33,6 +33,15 @@ it.each([
   const verdict = judgeAgent({ ...bob, ...evidence });
   expect(verdict).toMatchObject({ level, text });
   expect(verdict.command === undefined).toBe(level === 'fine');
+});
+
+it.each([
+  [{}, 'cotal job --to bob'],
+  [{ parked: 4 }, 'cotal parked bob'],
+])('an unattended direct post gives the command of a person, also with %j', (evidence, command) => {
+  const verdict = judgeAgent({ ...bob, readers: 0, directAgeMs: LONG, ...evidence });
+  expect(verdict).toMatchObject({ command, answerCommand: 'cotal answer --as bob' });
+  expect(judgeAgent({ ...bob, readers: 0, ...evidence })).not.toHaveProperty('answerCommand');
 });
 
 it('a post that may be a hosted message gets no number, in the text or in the advice', () => {

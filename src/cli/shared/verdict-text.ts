@@ -7,15 +7,14 @@ import type { SharedOptions } from './workspace.ts';
 /** @param printedBy The command that prints the line, which is not advised again. */
 export function verdictCells(
   out: Pick<Output, 'paint'>,
-  { level, text, command }: Verdict,
+  { level, text, command, answerCommand }: Verdict,
   shared: SharedOptions,
   printedBy?: string,
 ): [mark: string, text: string, command: string] {
   const mark = { failing: out.paint('red', '✗'), warning: out.paint('yellow', '!'), fine: ' ' }[level];
   return [
     mark,
-    // Adds --root and --space to the advised command. `adviceInWorkspace` would also change a job's quoted progress note.
-    text.replace(/(?<=a person runs ")[^"]+/, (advised) => inWorkspace(advised, shared)),
+    answerCommand === undefined ? text : `${text}; a person runs "${inWorkspace(answerCommand, shared)}"`,
     command === undefined || command === printedBy ? '' : out.paint('cyan', inWorkspace(command, shared)),
   ];
 }

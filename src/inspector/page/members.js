@@ -20,14 +20,14 @@ export function openOnClick(draw) {
 }
 
 /** @param {MemberBacklog} row @param {string} place */
-function verdictRow({ member, verdict: { level, text, command } }, place) {
-  const placed = text.replace(/(?<=a person runs ")[^"]+/, (advised) => `${advised} ${place}`);
+function verdictRow({ member, verdict: { level, text, command, answerCommand } }, place) {
   const cell = make(
     'td',
     '',
-    make('span', `status ${TONES[level]}`, placed),
+    make('span', `status ${TONES[level]}`, text),
     command ? make('code', '', `${command} ${place}`) : '',
     Object.assign(make('a', '', 'its lane'), { href: `#lane.${member}` }),
+    answerCommand ? make('div', '', 'a person runs ', make('code', '', `${answerCommand} ${place}`)) : '',
   );
   return make('tr', 'opened', Object.assign(cell, { colSpan: 9 }));
 }
