@@ -173,6 +173,21 @@ it('the filter finds an actor below an ended one, and the tree shows that the en
   await picture('3-filter');
 });
 
+it('the page says that no actor matches a filter, and keeps the tree only if steps match', async () => {
+  await open(manager);
+  await shows('#tree', /storeProof/);
+  const seenWith = async (words: string) => {
+    await page.fill('#filter', words);
+    return [await page.getByText('No actor matches').isVisible(), await page.locator('#tree').isVisible()];
+  };
+  expect(await seenWith('no such thing')).toEqual([true, false]);
+  await picture('3-unmatched');
+  expect(await seenWith('rail.answered')).toEqual([true, true]);
+  await picture('3-events');
+  expect(await seenWith('rail-wait')).toEqual([false, true]);
+  expect(await seenWith('')).toEqual([false, true]);
+});
+
 it('a store that takes only small posts is described in the words of status', async () => {
   const { stdout } = await ws.run(['status']);
   const [, size] = /posts above ([\d.]+ \w+) are refused/.exec(stdout) ?? expect.unreachable(stdout);

@@ -26,6 +26,7 @@ const shown = { moment: undefined, chosen: undefined, named: '', hasMoved: false
 
 const element = {
   filter: the('filter', HTMLInputElement),
+  unmatched: the('unmatched', HTMLElement),
   ignored: the('ignored', HTMLInputElement),
   all: the('all', HTMLInputElement),
   slider: the('slider', HTMLInputElement),
@@ -82,9 +83,12 @@ function draw() {
   const step = actor === undefined ? undefined : stepAt(actor, now);
   const newest = history.steps.findLast(({ seq }) => seq <= now);
   element.when.textContent = newest === undefined ? '' : `#${now} ${clock(newest.at)}`;
-  // If the filter matches no actor, it is meant for events: show the whole tree.
   const matching = [...history.actors.values()].filter((each) => isListed(each, now) && wantedActor(each));
   const found = new Set(matching.map(({ session }) => session));
+  const isUnmatched = found.size === 0 && wantedWords() !== '';
+  element.unmatched.hidden = !isUnmatched;
+  // A filter that matches steps is meant for events, and the whole tree shows the states at those steps.
+  element.tree.hidden = isUnmatched && !history.steps.some(wantedStep);
   drawTree(element.tree, { history, moment: now, chosen: actor?.session, found });
   drawSteps(now);
   const standing = actor === undefined ? undefined : history.at(actor, now);
