@@ -5,7 +5,7 @@
 import { createWriteStream } from 'node:fs';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { RECORDING_FORM, type RecordedStep, type RecordingHead } from '../domain/inspector/recording.ts';
-import { shownEvent, shownName, whole } from '../domain/inspector/show.ts';
+import { shownEvent, shownId, shownName, whole } from '../domain/inspector/show.ts';
 import { SECRET_FILE } from '../services/local/workspace/files.ts';
 import { openSync } from '../services/local/workspace/workspace-fs.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
@@ -67,7 +67,7 @@ function create(file: string): number {
 
 const lineOf = ({ actor, at, event, before, after, asked, said }: Step): RecordedStep => ({
   actor: actor.session,
-  ...(before === undefined ? { machine: shownName(actor.machine ?? ''), id: shownName(actor.id) } : {}),
+  ...(before === undefined ? { machine: shownName(actor.machine ?? ''), id: shownId(actor.id) } : {}),
   at,
   on: shownEvent(event, whole),
   to: leavesOf(after.value),

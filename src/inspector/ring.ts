@@ -4,7 +4,7 @@
  * state of an actor is converted only when somebody views it.
  */
 import type { AnyMachineSnapshot, StateValue } from 'xstate';
-import { brief, type ShownObject, shownEvent, shownName, shownObject } from '../domain/inspector/show.ts';
+import { brief, type ShownObject, shownEvent, shownId, shownName, shownObject } from '../domain/inspector/show.ts';
 import { Archive } from './archive.ts';
 import { arrowsOf } from './chart-names.ts';
 import type { ActorSummary, LiveActor, MachineState, Seen } from './records.ts';
@@ -172,7 +172,7 @@ function summaryOf({ session, id, parent, root, machine, effect, began }: Watche
   return {
     session,
     // A root actor without a name of its own gets the machine's name.
-    id: shownName(id === session && machine !== undefined ? machine : id),
+    id: shownId(id === session && machine !== undefined ? machine : id),
     root,
     effect: shownName(effect),
     began,

@@ -1,5 +1,5 @@
 /** Logs every step of every state machine, at level debug. */
-import { type ShownEvent, shownEvent, shownName } from '../domain/inspector/show.ts';
+import { type ShownEvent, shownEvent, shownId, shownName } from '../domain/inspector/show.ts';
 import type { Journal } from '../services/ports.ts';
 import { leavesOf } from './ring.ts';
 import type { Step, Tap } from './tap.ts';
@@ -15,7 +15,7 @@ export function logSteps(tap: Tap, journal: Journal): () => void {
 
 const factsOf = ({ actor, event, facts, before, after, asked, said }: Step) => ({
   machine: actor.machine,
-  actor: shownName(actor.id),
+  actor: shownId(actor.id),
   on: shownEvent(event),
   ...(facts.length === 0 ? {} : { facts: facts.map((fact): ShownEvent => shownEvent(fact)) }),
   from: leavesOf(before?.value),

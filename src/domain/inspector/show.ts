@@ -34,6 +34,8 @@ const LONGEST_NAME = 256;
 
 /** Characters of an identifier: subjects, keys, members, codes, delays, state names. */
 const NAME = /^[\w.:/>*@=+#()\- $]*$/;
+/** An actor's id may have a hosted agent's name: letters of any script with their marks and joiners, spaces and apostrophes. */
+const IN_AGENT_NAMES = /[\p{L}\p{M}\p{N}\p{Join_Control}\p{Zs}'’]/gu;
 /** Patterns of secrets: the keys and tokens of plane3, and what other programs' secrets look like. */
 const SECRETS = [
   ...KEY_FORMS,
@@ -54,10 +56,14 @@ export function shownText(text: string, most = brief.text): string {
 }
 
 /** Returns an identifier unchanged and masks anything else. */
-export function shownName(name: string): string {
-  if (name.length > LONGEST_NAME || !NAME.test(name)) return REDACTED;
-  return SECRETS.some((secret) => name.search(secret) !== -1) ? REDACTED : name;
-}
+export const shownName = (name: string): string => (NAME.test(name) ? unlessSecret(name) : REDACTED);
+
+/** As `shownName`, for the id of an actor. */
+export const shownId = (id: string): string =>
+  NAME.test(id.replace(IN_AGENT_NAMES, '')) ? unlessSecret(id) : REDACTED;
+
+const unlessSecret = (name: string): string =>
+  name.length > LONGEST_NAME || SECRETS.some((secret) => name.search(secret) !== -1) ? REDACTED : name;
 
 export function shownObject(value: object, bounds: ShowBounds = brief): ShownObject {
   return copyFields(value, bounds, 0);

@@ -580,14 +580,14 @@ describe('cotal hosted', () => {
     const viewer = new WebSocket(`${page.replace('http', 'ws')}socket`);
     viewer.addEventListener('message', ({ data }) => frames.push(String(data)));
     const link = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
+    const names = ['Zoe', 'Zoë', '李明', "pat o'brien"];
     const node = [
       'provider',
       '--url',
       url.replace('http', 'ws'),
       '--node-id',
       'seen',
-      '--agent',
-      'Zoe',
+      ...[...names, `at_live_${'0a'.repeat(16)}`].flatMap((name) => ['--agent', name]),
       '--confirm',
       '--json',
     ];
@@ -599,11 +599,12 @@ describe('cotal hosted', () => {
       );
     await sees(/"machine":"provider-socket"/);
     await sees(/"states":\["Bound\./);
-    await sees(/"id":"agent\.Zoe"/);
+    for (const name of names) await sees(new RegExp(`"id":"agent\\.${name}"`));
+    await sees(/"id":"•••"/);
     await link.dispose();
     await sees(/"states":\["Closed"\]/);
     viewer.close();
-    expect(frames.join('\n')).not.toContain(key);
+    expect(frames.join('\n')).not.toMatch(/_live_/);
     const refused = ['hosted', 'serve', '--db', ':memory:', '--port', new URL(url).port, '--inspect'];
     expect((await cotal.run(...refused)).code).not.toBe(0);
     expect((await cotal.run('inspect', 'hosted', '--no-open', '--json')).last()).toMatchObject({ url: page });

@@ -1,6 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { shownFields } from '../../../src/domain/inspector/fields.ts';
-import { HIDDEN, shownEvent, shownName, shownObject, shownText, whole } from '../../../src/domain/inspector/show.ts';
+import {
+  HIDDEN,
+  shownEvent,
+  shownId,
+  shownName,
+  shownObject,
+  shownText,
+  whole,
+} from '../../../src/domain/inspector/show.ts';
 import { plantedSecrets } from '../../support/secrets.ts';
 
 /** A value with the secret in every place: field, list, nested field, map key, map value, error, event type. */
@@ -71,6 +79,19 @@ describe('redaction', () => {
       expect(shownName(name)).toBe(name);
     }
   });
+
+  it.each(['Zoë', 'Zoë'.normalize('NFD'), '李\u3000明', "o'brien", 'd’Arcy Smith', 'अनिल', 'علی\u200cرضا'])(
+    'the inspector shows the agent %s in an actor’s id, but no secret beside it',
+    (name) => {
+      expect(shownId(`agent.${name}`)).toBe(`agent.${name}`);
+      for (const { secret } of plantedSecrets) expect(shownId(`agent.${name} ${secret}`)).toBe('•••');
+    },
+  );
+
+  it.each(['<b>Zoë</b>', 'Zoë\u202e', 'Zoë\u001b[2J', 'Zoë\u2028', '"Zoë"', 'ë'.repeat(300)])(
+    'the inspector masks the id %j',
+    (id) => expect(shownId(id)).toBe('•••'),
+  );
 
   it('redacting a value twice changes nothing, so that a recording can be compared with a replay', () => {
     for (const { secret } of plantedSecrets) {
