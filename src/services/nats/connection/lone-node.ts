@@ -36,8 +36,7 @@ export async function avoidLoneNode(
   const urls = splitServers(url);
   if (urls.length === 1 || connection.info?.cluster === undefined || namesOthers(connection.info)) return connection;
   const routed = await routedAmong(urls, Math.min(timeoutMs, GREETING_MS));
-  // The node may have named the others meanwhile. Under TLS, it does so only after the login.
-  if (routed.length === 0 || namesOthers(connection.info)) return connection;
+  if (routed.length === 0) return connection;
   const replacement = await reopen(routed).catch(() => undefined);
   if (replacement === undefined) return connection;
   await connection.close();
