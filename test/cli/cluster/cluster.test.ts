@@ -1,7 +1,8 @@
 /** One cluster with TLS, set up and used through public commands. The tests build on each other. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../../src/client/client.ts';
 import { KnownServers } from '../../../src/domain/daemon/known-servers.ts';
 import { confirmLoss } from '../../../src/launcher/cluster/leaders.ts';
@@ -94,6 +95,15 @@ it('cotal up refuses 5 replicas on a cluster of 3 nodes, and starts a healthy me
   expect(await healthy()).toMatch(/3 of 3 answer[\s\S]*replicas of each: 3/);
   await Promise.all(['alice', 'bob'].map(add));
   await cotal('join', 'team', '--as', 'bob');
+});
+
+it('under TLS, a client of a healthy cluster opens one socket, although it learns of the other nodes only after its login', async () => {
+  let sockets = 0;
+  const count = () => void sockets++;
+  subscribe('net.client.socket', count);
+  onTestFinished(() => void unsubscribe('net.client.socket', count));
+  for (let n = 0; n < 10; n++) await (await connect('alice')).close();
+  expect(sockets).toBe(10);
 });
 
 it('on a cluster, cotal agent retire succeeds while the manager is frozen, and a new agent of that name survives its waking', {

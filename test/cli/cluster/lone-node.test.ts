@@ -86,6 +86,7 @@ beforeAll(async () => {
   // The first node goes down, which moves the daemon off it, and comes back without its routes.
   const [first] = brokers.servers;
   await first.stop();
+  await doctorSays(/offline: broker-1\n.*✓ delivery.responder/s);
   manager = await openManager({ root: ws.root, signals: false, journal });
   await manager.ready();
   brokers.partition(first.name, true);

@@ -10,12 +10,10 @@ import { connectLasting, connectOnce } from '../../../src/services/nats/connecti
 import { greetingOf } from '../../../src/services/nats/connection/greeting.ts';
 import { freeNodePorts } from '../../../src/torture/brokers.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
-import { selfSigned } from '../../support/certificate.ts';
 import { until } from '../../support/until.ts';
 
-const NAMES = ['single', 'leaf', 'lone', 'a', 'b', 'quiet', 'locked', 'secure'] as const;
+const NAMES = ['single', 'leaf', 'lone', 'a', 'b', 'quiet', 'locked'] as const;
 const folder = mkdtempSync(join(tmpdir(), 'plane3-lone-'));
-const { certFile, keyFile } = selfSigned(folder);
 const children = [];
 const urls: Record<string, string> = {};
 
@@ -33,7 +31,6 @@ beforeAll(async () => {
     b: node('b'),
     quiet: node('quiet', { no_advertise: true }),
     locked: { ...node('locked'), authorization: { token: 'unknown' } },
-    secure: { ...node('secure'), tls: { cert_file: certFile, key_file: keyFile } },
   };
   for (const [n, name] of NAMES.entries()) {
     const config = join(folder, name);
@@ -42,7 +39,7 @@ beforeAll(async () => {
     urls[name] = `nats://127.0.0.1:${ports[n]}`;
   }
   for (const name of NAMES) {
-    const expected = ['a', 'b', 'locked', 'secure'].includes(name) ? /"connect_urls":\["[^"]+",/ : /^INFO/;
+    const expected = ['a', 'b', 'locked'].includes(name) ? /"connect_urls":\["[^"]+",/ : /^INFO/;
     await until(async () => expected.test((await greetingOf(urls[name], 5_000)).line ?? ''), `${name} is not ready`);
   }
 });
@@ -62,8 +59,8 @@ describe.each([
   ['a lasting connection', (dial) => connectLasting(dial, { noRandomize: true })],
 ])('%s', (_, connect) => {
   /** Returns the name of the server that a connection to these addresses uses. */
-  async function serverFor(addresses: string[], more = {}): Promise<string> {
-    await using connection = await connect({ url: addresses.join(), name: 'test', ...more });
+  async function serverFor(addresses: string[]): Promise<string> {
+    await using connection = await connect({ url: addresses.join(), name: 'test' });
     await connection.flush();
     return connection.info.server_name;
   }
@@ -74,13 +71,12 @@ describe.each([
     ['a single server with a leaf remote', ['leaf']],
     ['the single address of a lone node', ['lone']],
     ['a healthy cluster', ['a', 'a']],
-    ['a healthy cluster with TLS', ['secure', 'secure'], { tls: { caFile: certFile } }],
-  ])('to %s is the only one', async (_, names, more = {}) => {
+  ])('to %s is the only one', async (_, names) => {
     // A slow first address makes a connection for one task try the second too, so only the first is counted.
-    const [first, ...others] = await proxiesOf(...names);
-    expect(await serverFor([first.url, ...others.map(({ url }) => url)], more)).toBe(names[0]);
-    await until(() => first.accepted > 0, 'the first address was not dialled');
-    expect(first.accepted).toBe(1);
+    const proxies = await proxiesOf(...names);
+    expect(await serverFor(proxies.map(({ url }) => url))).toBe(names[0]);
+    await until(() => proxies[0].accepted > 0, 'the first address was not dialled');
+    expect(proxies[0].accepted).toBe(1);
   });
 
   it('leaves a lone node for one that names others and accepts the login', async () => {
