@@ -27,7 +27,7 @@ function verdictRow({ member, verdict: { level, text, command, answerCommand } }
     make('span', `status ${TONES[level]}`, text),
     command ? make('code', '', `${command} ${place}`) : '',
     Object.assign(make('a', '', 'its lane'), { href: `#lane.${member}` }),
-    answerCommand ? make('div', '', 'a person runs ', make('code', '', `${answerCommand} ${place}`)) : '',
+    answerCommand ? make('div', '', 'a person runs: ', make('code', '', `${answerCommand} ${place}`)) : '',
   );
   return make('tr', 'opened', Object.assign(cell, { colSpan: 9 }));
 }

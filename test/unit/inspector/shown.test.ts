@@ -9,6 +9,8 @@ import {
   shownText,
   whole,
 } from '../../../src/domain/inspector/show.ts';
+import { judgeAgent } from '../../../src/domain/verdict.ts';
+import { membersOf } from '../../../src/inspector/overview.ts';
 import { plantedSecrets } from '../../support/secrets.ts';
 
 /** A value with the secret in every place: field, list, nested field, map key, map value, error, event type. */
@@ -92,6 +94,16 @@ describe('redaction', () => {
     'the inspector masks the id %j',
     (id) => expect(shownId(id)).toBe('•••'),
   );
+
+  it('the commands of a verdict do not repeat a member’s name that is masked', async () => {
+    const name = `at_live_${'0a'.repeat(16)}`;
+    const row = { member: `local.${name}.${'a'.repeat(26)}`, pending: 1, readers: 0, directAgeMs: 1e6, channels: [] };
+    const verdict = judgeAgent(row);
+    expect(verdict.answerCommand).toContain(name);
+    const shown = await membersOf({ ranking: async () => ({ kind: 'read', members: [{ ...row, verdict }] }) }, '');
+    expect(shown.members).toHaveLength(1);
+    expect(JSON.stringify(shown)).not.toContain(name);
+  });
 
   it('redacting a value twice changes nothing, so that a recording can be compared with a replay', () => {
     for (const { secret } of plantedSecrets) {
