@@ -3,7 +3,7 @@ import { fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { startMesh, type TestMesh } from '../../src/testing/mesh.ts';
 import { until } from '../support/until.ts';
 
@@ -11,6 +11,8 @@ const WAIT_MS = 60_000;
 let mesh: TestMesh;
 const started = [];
 beforeAll(async () => {
+  // A replica is frozen below, and has to keep the daemon's lease meanwhile.
+  vi.stubEnv('COTAL_DELIVERY_LEASE_TTL_MS', '120000');
   mesh = await startMesh();
 }, WAIT_MS);
 afterAll(async () => {

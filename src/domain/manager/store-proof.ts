@@ -21,10 +21,9 @@ export type StoreIdentity = z.infer<typeof storeIdentitySchema>;
 export const exactName = (identity: StoreIdentity): string =>
   identity.kind === 'fs' ? identity.root : `injected ${identity.coordinate}`;
 
-/** A name, an absolute path and a URL. In any other text, such as a connection string, a password may be anywhere. */
+/** A name or path, and a URL. In any other text, such as a connection string, a password may be anywhere. */
 const PLAIN_FORMS = [
   /^([\w.-]+:\d+(?=\/|$))?[\p{L}\w./~-]*$/u,
-  /^\/[\p{L}\w./~ -]*$/u,
   /^[\w+]+:\/\/([^\s/?#;,=]*@)?([\w.-]*|\[[\da-f:]+\])(:\d+)?(\/[\p{L}\w%./~-]*)?(\?.*)?$/u,
 ];
 
@@ -85,7 +84,7 @@ export function judgeProof(read: ProofReading): ProofVerdict {
   const [ourName, theirName] = [kindAndName(ours), kindAndName(answer.identity)];
   const mismatch = (theirs: string): ProofVerdict => ({ kind: 'mismatched', ours: ourName, theirs });
   if (!isSame(answer.identity, ours))
-    return mismatch(theirName === ourName ? `${theirName} with another text in its hidden part` : theirName);
+    return mismatch(theirName === ourName ? `${theirName} (the hidden parts differ)` : theirName);
   if (!read.isAttested) return mismatch(`${ourName} with another delivery credential in it`);
   return { kind: 'matched', incarnation: answer.incarnation };
 }

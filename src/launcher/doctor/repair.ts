@@ -28,7 +28,7 @@ export async function repair({ root, space }: { root: string; space: string }): 
     const name = { root, what, space };
     if (restoreRecord(name)) done.push(`wrote the process record of ${what} again`);
     const { record } = knownProcesses(name);
-    // Only a host's record tells that its program has to be started again.
+    // A killed host's record stays, because `doctor` needs it to advise starting that program.
     if (record.kind !== 'stale' || record.wasHost) continue;
     clearStale(name);
     done.push(`removed the stale process record of ${what} (${record.reason})`);

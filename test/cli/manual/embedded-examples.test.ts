@@ -16,6 +16,10 @@ async function started(station, command, example, ...words) {
   writeFileSync(join(station.root, 'example.mts'), example);
 
   expect(await station.shell(command)).toMatchObject({ code: 0 });
+  return runExample(station, ...words);
+}
+
+function runExample(station, ...words) {
   const child = spawn(process.execPath, ['--conditions=plane3-source', 'example.mts', ...words], {
     cwd: station.root,
     env: { COTAL_HOME: station.home, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE },
@@ -68,6 +72,11 @@ it('the service in manager.md serves from its own store, is watched, and passes 
     code: 0,
     stdout: expect.stringMatching(/credential.delivery +valid until .* secret store shop-secrets/),
   });
+
+  const standby = runExample(station, '0');
+  await until(() => standby.output().includes('delivery: standing'), standby.output, 60_000);
+  standby.child.kill('SIGTERM');
+  expect(await standby.ended, standby.output()).toEqual([0, null]);
 
   child.kill('SIGTERM');
   expect(await ended).toEqual([0, null]);

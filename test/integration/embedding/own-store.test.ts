@@ -316,6 +316,10 @@ it('a scrape does not wait for a store that takes over 2 s, and has the expiry o
   expect(metrics.match(/(?<=^plane3_credential_expiry_seconds{name=")\w+/gm)).toEqual(['delivery']);
   expect(metrics).toMatch(/^plane3_ready 1$/m);
   expect(laterReads).toEqual([]);
+  // The late answers serve the next scrapes, so the alerts on nodes and expiry still have their series.
+  const scrape = async () => (await fetch(`${url}/metrics`)).text();
+  await until(async () => /^plane3_credential_expiry_seconds{name="observer"/m.test(await scrape()), scrape, PATIENT);
+  await until(async () => /^plane3_nodes/m.test(await scrape()), scrape, PATIENT);
   await stop(child);
 });
 
@@ -380,9 +384,7 @@ it('a manager that meets a daemon with another store names both without their pa
     await manager.ready();
     await manager.stop();
     const { message } = journal.told.find(({ name }) => name === 'manager.not-owner').facts;
-    expect(message).toContain(
-      `the daemon re-reads injected ${SHOWN}${store ? ' with another text in its hidden part' : ''}`,
-    );
+    expect(message).toContain(`the daemon re-reads injected ${SHOWN}${store ? ' (the hidden parts differ)' : ''}`);
     expect(JSON.stringify(journal.told) + readFileSync(record, 'utf8')).not.toContain('hunter');
   }
 });

@@ -43,7 +43,7 @@ it.each([
   "host=db password='hunter2 and hunter3'",
   'host=db password=a@hunter2',
   'host: db\npassword: hunter2',
-  'redis-cli -h cache -a hunter2',
+  '/usr/bin/redis-cli -h cache -a hunter2',
   'Server=db;Uid=shop;Pwd=hunter2;',
   'cache:6380,password=hunter2,ssl=True',
   '{"host":"db","password":"hunter2"}',
@@ -65,7 +65,7 @@ it.each([
 it.each([
   ['shop-secrets', 'shop-secrets'],
   ['vault/läden/main', 'vault/läden/main'],
-  ['/run/secrets/my shop', '/run/secrets/my shop'],
+  ['/run/secrets/shop', '/run/secrets/shop'],
   ['cache.internal:6379', 'cache.internal:6379'],
   ['redis://[::1]:6379/0', 'redis://[::1]:6379/0'],
   ['redis://:hunter2!@cache:6379/0', 'redis://***@cache:6379/0'],

@@ -76,6 +76,21 @@ it.each([
   expect(wayOf(place)).toEqual({ kind: 'background' });
 });
 
+it.each(['leave', 'remove'])(
+  'a standby that was killed while another served is forgotten at that one’s "%s"',
+  (end) => {
+    const place = workspace();
+    const name = { ...place, what: 'manager' };
+    const serving = processRecord(name);
+    serving.begin();
+    serving.write(() => true);
+    recordStarting(name, KILLED);
+    serving[end]();
+    serving.remove();
+    expect(wayOf(place)).toEqual({ kind: 'background' });
+  },
+);
+
 it('a folder with servers and without keys is that of a standby', () => {
   const place = workspace();
   const usual = { version: 2, mode: 'auth', host: '127.0.0.1', port: 1, durability: 'strict', tls: false, spaces: {} };

@@ -73,6 +73,7 @@ export function processRecord(name: ProcessName): ProcessRecord {
     leave: () => {
       if ((keepers.serving ?? record) !== record) return;
       keepers.serving = undefined;
+      sweepStarting(name);
       // Renaming works even on a full disk. If it fails, the old record stays, and that leads to this process too.
       try {
         if (readIfThere(path) === recordText(mine)) renameSync(path, startingPath(name, process.pid));
@@ -83,11 +84,21 @@ export function processRecord(name: ProcessName): ProcessRecord {
       keepers.all.delete(record);
       if (keepers.all.size > 0) return record.leave();
       keepers.serving = undefined;
+      sweepStarting(name);
       if (readIfThere(path) === recordText(mine)) rmSync(path, { force: true });
       rmSync(startingPath(name, process.pid), { force: true });
     },
   };
   return record;
+}
+
+/** Removes the starting files of dead processes. Once the record has gone, a killed standby would pass for the one that served. */
+function sweepStarting(name: ProcessName): void {
+  try {
+    startingProcesses(name);
+  } catch {
+    // A file that cannot be read or removed must not prevent a stop.
+  }
 }
 
 function ownRecord(name: ProcessName): StoredRecord {
@@ -202,7 +213,7 @@ function startingProcesses(name: ProcessName, kind: 'running' | 'embedded' = 'ru
   return startingPaths(name).flatMap((path) => {
     const seen = readVerified(name, path);
     if (seen.kind === kind) return [{ pid: seen.pid, start: seen.start }];
-    // A host that was killed while it did not serve has left only this file.
+    // Without a record, this file is kept, because it alone shows that a killed host embedded the part.
     if ('wasHost' in seen && readProcess(name).kind === 'none') return [];
     if (seen.kind === 'stale' && otherHost(name.root) === undefined) rmSync(path, { force: true });
     return [];
