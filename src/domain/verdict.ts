@@ -47,7 +47,7 @@ export interface Verdict {
   readonly text: string;
   /** What to run next; it changes nothing. Only an agent that needs a look has one. */
   readonly command?: string;
-  /** What the agent runs to answer its unattended direct posts, if it is a person. */
+  /** The command with which a person answers the agent's unattended direct posts. */
   readonly answerCommand?: string | undefined;
 }
 export type Judged = Evidence & { readonly verdict: Verdict };

@@ -76,7 +76,7 @@ export async function standingOf(
   return free.items.some((post) => post.seq === seq) ? 'open' : 'running';
 }
 
-/** Advises a cancel for an answered question, because `cotal inbox` would confirm the agent's other posts too. */
+/** The advice that removes an answered question, and none of the agent's other posts. */
 function removalText({ shared }: Pick<Call, 'shared'>, { principal }: Agent, { id, from }: Message): string {
   // Where the shell has an agent of its own, a cancel without --as finds only that agent's jobs.
   const cancel = cancelOf({ id, to: principal, from: ownAgent(process.env) && nameOf(from.id) }, shared);
@@ -85,7 +85,7 @@ function removalText({ shared }: Pick<Call, 'shared'>, { principal }: Agent, { i
 
 /** The warning for an answered child job that is left to its reader. A reader that has died looks like one that works. */
 export function staysPending(call: Pick<Call, 'shared'>, agent: Agent, job: Message): string {
-  const risk = 'if that reader has died, the next worker runs it again';
+  const risk = 'if that reader has died, the next worker may run it again';
   return `the job stays pending, because a reader may have it; ${risk}${removalText(call, agent, job)}`;
 }
 

@@ -35,7 +35,7 @@ const LONGEST_NAME = 256;
 /** Characters of an identifier: subjects, keys, members, codes, delays, state names. */
 const NAME = /^[\w.:/>*@=+#()\- $]*$/;
 /** An actor's id may have a hosted agent's name: letters of any script with their marks and joiners, spaces and apostrophes. */
-const IN_AGENT_NAMES = /[\p{L}\p{M}\p{N}\p{Join_Control}\p{Zs}'’]/gu;
+const IN_AGENT_NAMES = /[\p{L}\p{M}\p{N}\p{Join_Control}\p{Zs}'’·・]/gu;
 /** Patterns of secrets: the keys and tokens of plane3, and what other programs' secrets look like. */
 const SECRETS = [
   ...KEY_FORMS,

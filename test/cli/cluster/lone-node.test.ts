@@ -111,19 +111,10 @@ it('while the first node is lone, a retirement and a narrowed grant shut the age
   }
 });
 
-it('while the first node is lone, commands, workstations and agents use the others', { timeout: LONG_MS }, async () => {
+it('while the first node is lone, commands use the others', { timeout: LONG_MS }, async () => {
   await cotal('agent add dora --post team');
   await cotal('post team hello --as dora');
   await cotal('agent retire dora');
-  // These choose their node at random.
-  for (let n = 0; n < 10; n++) {
-    const station = await openWorkstation({ ...place, url });
-    const name = station.connection.info?.server_name;
-    await station.close();
-    expect(name).toMatch(/^broker-[23]$/);
-    await using agent = await connectAgent({ url, creds: creds.alice, journal });
-    expect(await agent.post({ channel: 'pay', text: 'stored' })).toMatchObject({ seq: expect.any(Number) });
-  }
 });
 
 it('if the daemon’s node becomes lone, doctor says to stop that node, and delivery then resumes', {

@@ -4,6 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { railSubject } from '../../../src/domain/wire/subjects.ts';
+import { RailLine } from '../../../src/manager/rail-line.ts';
 import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
 import { ROUTE_OFFSET } from '../../../src/services/local/broker/node-folders.ts';
 import { connectLasting, connectOnce } from '../../../src/services/nats/connection/connect.ts';
@@ -99,4 +101,25 @@ describe.each([
     silent.hold('toClient');
     expect(await serverFor([urls.lone.replace('//', '//user:secret@'), dead.url, silent.url])).toBe('lone');
   });
+});
+
+it('a manager’s line to the daemon leaves a node that turns out to be lone', async () => {
+  await using daemon = await connectOnce({ url: urls.b, name: 'daemon' });
+  daemon.subscribe(railSubject('main', 'delivery-admin', 'local.manager'), {
+    callback: (_, message) => void message.respond(JSON.stringify({ ok: true, data: 'here' })),
+  });
+  await daemon.flush();
+  const [healthy] = await proxiesOf('b');
+  healthy.refuse(true);
+  const line = new RailLine({
+    space: 'main',
+    principal: 'local.manager',
+    dial: () => ({ url: `${urls.lone},${healthy.url}`, name: 'manager' }),
+    clock: { now: () => ({ monotonicMs: performance.now() }) },
+  });
+  onTestFinished(() => line.close());
+  const ask = () => line.ask({ op: 'test', args: {}, waitMs: 30_000, attemptMs: 30_000 }, new AbortController().signal);
+  expect(await ask()).toMatchObject({ why: 'no responder is bound' });
+  healthy.refuse(false);
+  await until(async () => (await ask()).type === 'rail.answered', ask);
 });

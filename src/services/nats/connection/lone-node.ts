@@ -13,10 +13,21 @@ const GREETING_MS = 1_000;
 const namesOthers = (info: Pick<ServerInfo, 'connect_urls'> | undefined): boolean =>
   (info?.connect_urls?.length ?? 0) > 1;
 
-/** The addresses whose greeting names other nodes. */
-async function routedAmong(urls: readonly string[], timeoutMs: number): Promise<string[]> {
+interface Addresses {
+  readonly url: string;
+  readonly timeoutMs?: number;
+}
+
+/** If the connection's node names no other node, returns the addresses whose greeting does. The node is lone if there are any. */
+export async function routedElsewhere(
+  connection: NatsConnection,
+  { url, timeoutMs = GREETING_MS }: Addresses,
+): Promise<string[]> {
+  const urls = splitServers(url);
+  if (urls.length === 1 || connection.info?.cluster === undefined || namesOthers(connection.info)) return [];
+  const waitMs = Math.min(timeoutMs, GREETING_MS);
   // The NATS client accepts addresses that `greetingOf` rejects, such as one with a login.
-  const greetings = await Promise.all(urls.map((url) => greetingOf(url, timeoutMs).catch(() => undefined)));
+  const greetings = await Promise.all(urls.map((each) => greetingOf(each, waitMs).catch(() => undefined)));
   return urls.filter((_, n) => {
     const greeting = greetings[n];
     return greeting !== undefined && 'line' in greeting && namesOthers(infoOf(greeting.line));
@@ -30,12 +41,10 @@ async function routedAmong(urls: readonly string[], timeoutMs: number): Promise<
  */
 export async function avoidLoneNode(
   connection: NatsConnection,
-  { url, timeoutMs = GREETING_MS }: { readonly url: string; readonly timeoutMs?: number },
+  addresses: Addresses,
   reopen: (routed: readonly string[]) => Promise<NatsConnection>,
 ): Promise<NatsConnection> {
-  const urls = splitServers(url);
-  if (urls.length === 1 || connection.info?.cluster === undefined || namesOthers(connection.info)) return connection;
-  const routed = await routedAmong(urls, Math.min(timeoutMs, GREETING_MS));
+  const routed = await routedElsewhere(connection, addresses);
   if (routed.length === 0) return connection;
   const replacement = await reopen(routed).catch(() => undefined);
   if (replacement === undefined) return connection;
