@@ -274,6 +274,7 @@ describe.each([
       expect(await followAdvice(id)).toContain('Only if that node is gone for good');
       await list();
       await peer.delivered('ann', [1]);
+      expect(await shown('ann')).not.toHaveProperty('stuck');
     });
 
     it('the mark goes when the agent is bound, or its node returns, so that a later cause gets its own warning', async () => {

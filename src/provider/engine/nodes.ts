@@ -81,7 +81,7 @@ export async function rotateNodeToken(
 export async function removeNode(engine: Engine, workspace: string, id: string): Promise<void> {
   await engine.storage.batch([
     sql`UPDATE agents SET status = 'offline', location_type = 'self_connected', provider_name = ${DEFAULT_PROVIDER},
-        origin_node_id = coalesce(origin_node_id, location_node_id), location_node_id = NULL
+        origin_node_id = coalesce(origin_node_id, location_node_id), location_node_id = NULL, stuck_seq = NULL
       WHERE location_node_id = ${id}`,
     ...[sql`agent_node_bindings`, sql`action_invocations`, sql`actions`, sql`node_providers`].map(
       (table) => sql`DELETE FROM ${table} WHERE workspace_id = ${workspace} AND node_id = ${id}`,

@@ -82,7 +82,7 @@ export async function markListedUnbound(
   return rows.map((row) => ({ ...stuckOf(row), advice: bindingAdvice(row, at.provider) }));
 }
 
-/** Removes those marks from the agents of an offline node that connects again, so that they hide no later warning. */
+/** When a node connects again, removes the marks that its agents got while it was offline. They would hide a later warning. */
 export const unstuckOnReturn = ({ node }: ProviderAt): Statement =>
   sql`UPDATE agents SET stuck_seq = NULL WHERE location_node_id = ${node} AND released_at IS NULL AND stuck_seq NOT NULL
     AND stuck_since >= (SELECT last_heartbeat_at FROM nodes WHERE nodes.id = ${node} AND nodes.status = 'offline')`;

@@ -80,5 +80,9 @@ it('the service in manager.md serves from its own store, is watched, and passes 
 
   child.kill('SIGTERM');
   expect(await ended).toEqual([0, null]);
+
+  writeFileSync(join(station.root, 'example.mts'), example.replace('new Map()', "new Map([['delivery', 'damaged']])"));
+  const failing = runExample(station, '0');
+  expect(await failing.ended, failing.output()).toEqual([1, null]);
   expect(await station.shell('cotal down')).toMatchObject({ code: 0 });
 });

@@ -92,7 +92,7 @@ export function processRecord(name: ProcessName): ProcessRecord {
   return record;
 }
 
-/** Removes the starting files of dead processes. Once the record has gone, a killed standby would pass for the one that served. */
+/** Removes the starting files of dead processes. Otherwise a killed standby would later pass for the one that served. */
 function sweepStarting(name: ProcessName): void {
   try {
     startingProcesses(name);

@@ -18,7 +18,7 @@ interface Addresses {
   readonly timeoutMs?: number;
 }
 
-/** If the connection's node names no other node, returns the addresses whose greeting does. The node is lone if there are any. */
+/** If the connection's node is lone, returns the addresses whose greeting names other nodes. Otherwise returns none. */
 export async function routedElsewhere(
   connection: NatsConnection,
   { url, timeoutMs = GREETING_MS }: Addresses,
