@@ -292,7 +292,7 @@ describe.each([
       await site.inventory(other, agents);
       other.cut();
       expect(await stuck()).toEqual([true, true]);
-      await registered();
+      await site.inventory(await registered(), []);
       await site.api('POST', '/v1/nodes/new/agents', { agent_name: 'bob' });
       expect(await stuck()).toEqual([false, false]);
     });

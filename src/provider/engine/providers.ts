@@ -10,7 +10,6 @@ import { listed, numberIn, type Row, type Statement, sql, textIn } from '../stor
 import { isAgentOf } from './agents.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { dispatchedTo, OPEN } from './invocations.ts';
-import { unstuckOnReturn } from './stuck.ts';
 
 /** A provider row before a registration. It is restored if the registration fails. */
 export interface ProviderBefore {
@@ -30,6 +29,8 @@ export interface NodeRegistration {
   /** Number of unreleased agents of this provider. */
   readonly agents: number;
   readonly isOnline: boolean;
+  /** If the node is offline: the time of its last heartbeat, in seconds. */
+  readonly offlineSince: number | undefined;
 }
 
 /** Condition on a row of `node_providers`: it is that of this provider. */
@@ -49,7 +50,7 @@ export const onlineProvider = (at: ProviderAt): Statement =>
 /** Reads everything that a registration needs, in one round trip. */
 export async function readStanding(engine: Engine, at: ProviderAt): Promise<NodeRegistration> {
   const [nodes, rows, taken, agents] = await engine.storage.batch([
-    sql`SELECT name, role FROM nodes WHERE workspace_id = ${at.workspace} AND id = ${at.node}`,
+    sql`SELECT name, role, status, last_heartbeat_at FROM nodes WHERE workspace_id = ${at.workspace} AND id = ${at.node}`,
     sql`SELECT * FROM node_providers WHERE ${isProvider(at)}`,
     sql`SELECT a.name FROM actions a JOIN node_providers p
         ON p.workspace_id = a.workspace_id AND p.node_id = a.node_id AND p.name = a.provider_name
@@ -65,6 +66,7 @@ export async function readStanding(engine: Engine, at: ProviderAt): Promise<Node
     taken: new Set(taken?.map((row) => textIn(row, 'name') ?? '')),
     agents: numberIn(agents?.[0], 'n') ?? 0,
     isOnline: rows?.[0]?.status === 'online',
+    offlineSince: node?.status === 'offline' ? numberIn(node, 'last_heartbeat_at') : undefined,
   };
 }
 
@@ -91,7 +93,6 @@ export async function writeRegistration(engine: Engine, registration: Registrati
   const { workspace, node, provider, instance, advertised } = registration;
   const now = seconds(engine);
   await engine.storage.batch([
-    unstuckOnReturn(registration),
     sql`INSERT INTO node_providers
         (id, workspace_id, node_id, name, instance_id, capabilities, status, last_heartbeat_at, created_at)
       VALUES (${engine.newId('prv')}, ${workspace}, ${node}, ${provider}, ${instance}, ${listed(advertised)},

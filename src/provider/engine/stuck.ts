@@ -83,9 +83,12 @@ export async function markListedUnbound(
 }
 
 /** When a node connects again, removes the marks that its agents got while it was offline. They would hide a later warning. */
-export const unstuckOnReturn = ({ node }: ProviderAt): Statement =>
-  sql`UPDATE agents SET stuck_seq = NULL WHERE location_node_id = ${node} AND released_at IS NULL AND stuck_seq NOT NULL
-    AND stuck_since >= (SELECT last_heartbeat_at FROM nodes WHERE nodes.id = ${node} AND nodes.status = 'offline')`;
+export async function unstuckOnReturn(engine: Engine, node: string, offlineSince: number): Promise<void> {
+  await engine.storage.batch([
+    sql`UPDATE agents SET stuck_seq = NULL
+      WHERE location_node_id = ${node} AND released_at IS NULL AND stuck_seq NOT NULL AND stuck_since >= ${offlineSince}`,
+  ]);
+}
 
 /** The request after which the provider's next inventory is accepted for this agent. */
 function bindingAdvice({ name, bound_to: other, listed_by: here }: Row, provider: string): string {

@@ -25,6 +25,7 @@ import {
   registeredRow,
   writeRegistration,
 } from '../engine/providers.ts';
+import { unstuckOnReturn } from '../engine/stuck.ts';
 import type { Attached } from './attached.ts';
 import { closeForgotten, lateKey, leave, settle } from './departures.ts';
 import { sendInvocations } from './invoking.ts';
@@ -204,11 +205,12 @@ function supersede(node: NodeState, incumbent: Attached): void {
 
 /** After the reply: the agents of an older peer are ready at once, and pending invocations are sent. */
 async function resume(node: NodeState, { attached, provider }: Request, written: Stored): Promise<void> {
-  const { before } = written.standing;
+  const { before, offlineSince } = written.standing;
   attached.takesOver ||= before !== undefined && before.instance !== provider.instance;
   try {
     await readyUndeclared(node, attached, node.at(provider.name));
     await node.bounded(describeNode(node.engine, written.registration));
+    if (offlineSince !== undefined) await node.bounded(unstuckOnReturn(node.engine, node.host.node, offlineSince));
   } catch (error) {
     replayFailed(node, attached, error);
   }
