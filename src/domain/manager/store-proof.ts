@@ -24,6 +24,8 @@ export const exactName = (identity: StoreIdentity): string =>
 /** A name or path, and a URL. In any other text, such as a connection string, a password may be anywhere. */
 const PLAIN_FORMS = [
   /^([\w.-]+:\d+(?=\/|$))?[\p{L}\w./~-]*$/u,
+  // An absolute path may have spaces, but one with options is a command line.
+  /^\/(?!.* -)[\p{L}\w./~ -]*$/u,
   /^[\w+]+:\/\/([^\s/?#;,=]*@)?([\w.-]*|\[[\da-f:]+\])(:\d+)?(\/[\p{L}\w%./~-]*)?(\?.*)?$/u,
 ];
 

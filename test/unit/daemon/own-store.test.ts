@@ -65,7 +65,7 @@ it.each([
 it.each([
   ['shop-secrets', 'shop-secrets'],
   ['vault/läden/main', 'vault/läden/main'],
-  ['/run/secrets/shop', '/run/secrets/shop'],
+  ['/run/secrets/my shop', '/run/secrets/my shop'],
   ['cache.internal:6379', 'cache.internal:6379'],
   ['redis://[::1]:6379/0', 'redis://[::1]:6379/0'],
   ['redis://:hunter2!@cache:6379/0', 'redis://***@cache:6379/0'],
