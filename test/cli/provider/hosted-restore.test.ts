@@ -115,6 +115,14 @@ it('a damaged database is replaced, and kept', async () => {
   expect([content('hosted.db'), readFileSync(kept[0], 'utf8')[0]]).toEqual([NEW, 'x']);
 });
 
+it('the log of a database that was emptied is kept', async () => {
+  const log = readFileSync(at('hosted.db-wal'));
+  truncateSync(at('hosted.db'));
+  const { kept } = (await shell(`${RESTORE} hosted.backup --json`)).json();
+  expect(kept).toEqual([expect.any(String), `${kept[0]}-wal`]);
+  expect([content('hosted.db'), readFileSync(kept[1]).equals(log)]).toEqual([NEW, true]);
+});
+
 it('the journal of a killed first start does not reach the new database', async () => {
   // A cache of one page makes SQLite write the journal and the file before the commit.
   const killed = `const db = new (require('node:sqlite').DatabaseSync)('hosted.db');
