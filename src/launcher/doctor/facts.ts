@@ -32,6 +32,7 @@ import {
 import { inspectProcess } from '../../services/local/processes/processes.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { describeFailure, parseDriverError, whyOf } from '../../services/nats/connection/driver-errors.ts';
+import { addressesAfter } from '../../services/nats/connection/lone-node.ts';
 import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
 import { probeLease, probePlane } from '../../services/nats/rails/serving-probe.ts';
 import { owedQuery, owedSchema } from '../../services/nats/streams/entries.ts';
@@ -116,17 +117,18 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
     }
     facts.push(...(await ofClocks), ...ofProcess('delivery'));
     const canAsk = typeof opened !== 'string' && opened.publicKey !== undefined;
-    const dial = (credential: Credential) => connectOnce({ ...reach, name: 'doctor', credential });
+    const further = canAsk ? { ...reach, url: addressesAfter(opened.connection, reach.url) } : reach;
+    const dial = (credential: Credential) => connectOnce({ ...further, name: 'doctor', credential });
     const fileClaims = claimsOnce(options);
     const access = canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined;
     // These checks grow with the number of agents, so they run beside the others.
     const ofLosses = lossFacts(options, access, fileClaims);
     const ofPatterns = canAsk && access ? patternsFacts(access, opened.connection.info, settings?.servers) : [];
     const ofKeys = keyFacts(
-      canAsk ? { root, space, dial: reach, connection: opened.connection } : undefined,
+      canAsk ? { root, space, dial: further, connection: opened.connection } : undefined,
       fileClaims,
     );
-    const scheduler = () => open({ address: address ?? '', tls, keys, space, profile: 'scheduler' });
+    const scheduler = () => open({ address: further.url, tls, keys, space, profile: 'scheduler' });
     const ofTimers = canAsk ? timersFacts(space, scheduler, ASK_MS) : [];
     const asking = canAsk && { ...opened, space, principal: PRINCIPAL, timeoutMs: ASK_MS };
     const ofOwnStore = asking && askOwnStore(asking);
@@ -136,7 +138,7 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
       return asking ? Promise.all(room.map((each) => withHolders(each, asking))) : room;
     };
     if (hasManager) {
-      const operator = () => open({ address: address ?? '', tls, keys, space, profile: 'operator' });
+      const operator = () => open({ address: further.url, tls, keys, space, profile: 'operator' });
       facts.push(...ofProcess('manager').slice(0, 1));
       facts.push(...(canAsk ? await managerFacts(options, opened, operator) : unknownFacts(MANAGER_FACTS)));
     }
@@ -145,13 +147,13 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
       await writesFact({
         options,
         account: keys && accountsOf(keys.space).plane,
-        health: () => open({ address: address ?? '', tls, keys, space, profile: 'health' }),
+        health: () => open({ address: further.url, tls, keys, space, profile: 'health' }),
       }),
       ...(await ofRoom()),
       await layoutFact({
         options,
         settings,
-        provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
+        provisioner: () => open({ address: further.url, tls, keys, space, profile: 'provisioner' }),
       }),
     );
     facts.push(...(await ofLosses), ...(await ofTimers), ...(await ofPatterns));

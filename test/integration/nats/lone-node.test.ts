@@ -10,6 +10,7 @@ import { findNatsServer } from '../../../src/services/local/broker/nats-binary.t
 import { ROUTE_OFFSET } from '../../../src/services/local/broker/node-folders.ts';
 import { connectLasting, connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { greetingOf } from '../../../src/services/nats/connection/greeting.ts';
+import { addressesAfter } from '../../../src/services/nats/connection/lone-node.ts';
 import { freeNodePorts } from '../../../src/torture/brokers.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
 import { until } from '../../support/until.ts';
@@ -101,6 +102,19 @@ describe.each([
     silent.hold('toClient');
     expect(await serverFor([urls.lone.replace('//', '//user:secret@'), dead.url, silent.url])).toBe('lone');
   });
+});
+
+it('a task’s further connections skip the other addresses only if its node names no other', async () => {
+  const [dead] = await proxiesOf('b');
+  dead.refuse(true);
+  for (const [name, expected] of [
+    ['lone', urls.lone],
+    ['a', `${dead.url},${urls.a}`],
+  ]) {
+    const url = `${dead.url},${urls[name]}`;
+    await using connection = await connectOnce({ url, name: 'test' });
+    expect(addressesAfter(connection, url)).toBe(expected);
+  }
 });
 
 it('a manager’s line to the daemon leaves a node that turns out to be lone', async () => {

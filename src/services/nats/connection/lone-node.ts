@@ -35,6 +35,15 @@ export async function routedElsewhere(
 }
 
 /**
+ * The addresses for further connections of the same task. If this connection has stayed on a node that names no other,
+ * that is only the node's address, so that they do not each wait for the same silent nodes.
+ */
+export function addressesAfter(connection: NatsConnection, url: string): string {
+  if (namesOthers(connection.info)) return url;
+  return splitServers(url).find((each) => each.endsWith(`//${connection.getServer()}`)) ?? url;
+}
+
+/**
  * Returns the connection, or its replacement if its node names no other while another address of `url` does. It never
  * fails, because a healthy node with `no_advertise`, and a single server with a leaf remote, greet like a lone node.
  * @param reopen Connects to one of the addresses that name other nodes.
