@@ -3,6 +3,9 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 
 const UNAVAILABLE = JSON.stringify({ error: { code: 503, err_code: 10008, description: 'temporarily unavailable' } });
+const UNPLACED = JSON.stringify({
+  error: { code: 400, err_code: 10005, description: 'no suitable peers for placement, peer offline' },
+});
 const NO_RESPONDERS = 'NATS/1.0 503\r\n\r\n';
 
 /** Calls `take` with each operation of the protocol: the words of its line, and all its bytes. */
@@ -22,6 +25,7 @@ function eachOperation(socket, take) {
 
 /**
  * While `isOn`, a connection's first request on each subject of JetStream is turned away, and listed in `refused`.
+ * The second request to create a stream is turned away too, as by a leader that has not heard from every node yet.
  * @param names Those of the connections that are troubled.
  */
 export async function startElecting(port: number, names: readonly string[]) {
@@ -35,7 +39,7 @@ export async function startElecting(port: number, names: readonly string[]) {
       one.setNoDelay();
       one.on('error', () => {}).on('close', () => other.end());
     }
-    const [seen, sids] = [new Set(), new Map()];
+    const [seen, sids] = [new Map(), new Map()];
     let isTroubled = false;
     eachOperation(broker, ([operation], bytes) =>
       client.write(operation === 'INFO' ? String(bytes).replace('{', '{"cluster":"electing",') : bytes),
@@ -45,13 +49,16 @@ export async function startElecting(port: number, names: readonly string[]) {
       if (operation === 'SUB') sids.set(subject, reply);
       const sid = sids.get(reply) ?? sids.get(reply.replace(/[^.]*$/, '*'));
       const isRequest = /^H?PUB$/.test(operation) && /^\$(JS\.API|KV)\./.test(subject) && sid !== undefined;
-      if (!proxy.isOn || !isTroubled || !isRequest || seen.has(subject)) return broker.write(bytes);
-      seen.add(subject);
+      const refusals = subject.startsWith('$JS.API.STREAM.CREATE.') ? [UNAVAILABLE, UNPLACED] : [UNAVAILABLE];
+      const count = seen.get(subject) ?? 0;
+      const refusal = refusals[count];
+      if (!proxy.isOn || !isTroubled || !isRequest || refusal === undefined) return broker.write(bytes);
+      seen.set(subject, count + 1);
       proxy.refused.push(subject);
       client.write(
         /^\$(KV|JS\.API\.DIRECT)\./.test(subject)
           ? `HMSG ${reply} ${sid} ${NO_RESPONDERS.length} ${NO_RESPONDERS.length}\r\n${NO_RESPONDERS}\r\n`
-          : `MSG ${reply} ${sid} ${UNAVAILABLE.length}\r\n${UNAVAILABLE}\r\n`,
+          : `MSG ${reply} ${sid} ${refusal.length}\r\n${refusal}\r\n`,
       );
     });
   });

@@ -5,6 +5,7 @@ import { patient } from '../../../src/services/nats/connection/patient.ts';
 
 const reply = (json) => ({ data: Buffer.from(JSON.stringify(json)) });
 const refusal = (code) => reply({ error: { err_code: code } });
+const unplaced = (why) => reply({ error: { err_code: 10005, description: `no suitable peers for placement, ${why}` } });
 const [silence, nobody, leaderless] = [new TimeoutError(), new NoRespondersError('x'), reply({ cluster: {} })];
 const INFO = '$JS.API.STREAM.INFO.CHAT_main';
 const PRESENCE = 'KV_cotal_presence_main';
@@ -41,11 +42,20 @@ it.each([
   expect(await attempts(subject, script)).toHaveLength(script.length + 1);
 });
 
+it.each(['CREATE', 'RESTORE'])(
+  'a stream’s %s is sent again until the leader has heard from all nodes',
+  async (verb) => {
+    const script = [unplaced('peer offline'), unplaced('peer offline')];
+    expect(await attempts(`$JS.API.STREAM.${verb}.CHAT_main`, script)).toHaveLength(3);
+  },
+);
+
 it.each([
   ['a write that may have been stored', '$KV.bucket.key', silence],
   ['a snapshot that may be on its way', '$JS.API.STREAM.SNAPSHOT.CHAT_main', silence],
   ['a request to a daemon that does not run', 'cotal.main.ctl.delivery', nobody],
   ['a final refusal', INFO, refusal(10059)],
+  ['a stream for which the nodes have no room', '$JS.API.STREAM.CREATE.CHAT_main', unplaced('insufficient storage')],
   ['a stored message that looks like a refusal', '$JS.API.DIRECT.GET.CHAT_main', refusal(10008)],
   ['presence without a leader', `$JS.API.STREAM.UPDATE.${PRESENCE}`, silence],
 ])('%s is not repeated', async (_, subject, answer) => {

@@ -22,6 +22,7 @@ export type QuorumCheck = () => Promise<void>;
  */
 const ATTEMPT_MS = 3_000;
 const NO_LEADER = 10008;
+const NO_PEERS = 10005;
 /**
  * The error codes which say that JetStream is not enabled yet, for the account or on the node, or that the stream or
  * consumer is offline.
@@ -36,7 +37,8 @@ const IDEMPOTENT =
   /^\$JS\.API\.(DIRECT\.GET|STREAM\.(INFO|CREATE|UPDATE|DELETE|PURGE|MSG)|CONSUMER\.(INFO|CREATE|DELETE))\./;
 const INFO = /^\$JS\.API\.(STREAM|CONSUMER)\.INFO\./;
 
-const refusalSchema = z.object({ error: z.object({ err_code: z.number() }) });
+const refusalSchema = z.object({ error: z.object({ err_code: z.number(), description: z.string().optional() }) });
+type Refusal = z.infer<typeof refusalSchema>['error'];
 const checks = new WeakMap<NatsConnection, QuorumCheck>();
 
 export const isPatient = (connection: NatsConnection): boolean => checks.has(connection);
@@ -82,9 +84,18 @@ function mayPass(subject: string, outcome: PromiseSettledResult<Msg>): boolean {
   // of JetStream, so it is not inspected.
   if (subject.startsWith('$JS.API.DIRECT.')) return false;
   const reply = readJson(outcome.value.data);
-  const code = shaped(refusalSchema, reply)?.error.err_code;
-  if (code !== undefined) return code === NO_LEADER || (getsLeader && NOT_READY.includes(code));
-  return getsLeader && INFO.test(subject) && isLeaderless(reply);
+  const refusal = shaped(refusalSchema, reply)?.error;
+  if (refusal === undefined) return getsLeader && INFO.test(subject) && isLeaderless(reply);
+  return refusal.err_code === NO_LEADER || awaitsNode(refusal) || (getsLeader && NOT_READY.includes(refusal.err_code));
+}
+
+/**
+ * Whether a new stream was refused because the leader lacks a node's statistics. It forgets them whenever the route to
+ * that node connects, and gets the next ones within 10 s. Meanwhile the node is reported as current, so only this
+ * refusal shows it. The error code alone also stands for lasting causes, such as too little storage.
+ */
+function awaitsNode({ err_code, description = '' }: Refusal): boolean {
+  return err_code === NO_PEERS && description.includes('peer offline');
 }
 
 /**
